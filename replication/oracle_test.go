@@ -16,11 +16,9 @@ import (
 	"github.com/vedette-ha/vedette/internal/client"
 	"github.com/vedette-ha/vedette/internal/lineage"
 	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/internal/testsupport/hang"
 	"github.com/vedette-ha/vedette/internal/testsupport/redistest"
 )
-
-// peerTimeout limits every wait for a real redis-server.
-const peerTimeout = 20 * time.Second
 
 // realPeer is a real redis-server with a client connection.
 type realPeer struct {
@@ -42,7 +40,7 @@ func startPeer(t *testing.T, directives ...string) *realPeer {
 // do runs a space-separated command and returns the reply as text.
 func (p *realPeer) do(line string) string {
 	p.t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), peerTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), hang.Timeout)
 	defer cancel()
 	var args []any
 	for _, w := range strings.Fields(line) {
@@ -74,7 +72,7 @@ func (p *realPeer) info(field string) string {
 // wait polls until ok, or fails the test.
 func wait(t *testing.T, what string, ok func() bool) {
 	t.Helper()
-	for end := time.Now().Add(peerTimeout); !ok(); time.Sleep(5 * time.Millisecond) {
+	for end := time.Now().Add(hang.Timeout); !ok(); time.Sleep(5 * time.Millisecond) {
 		if time.Now().After(end) {
 			t.Fatalf("timed out waiting until %s", what)
 		}
@@ -102,7 +100,7 @@ func TestReplicaOfRedis(t *testing.T) {
 		p.do("SET after cut")
 		got := o.Full.Conn.Buffered
 		wait(t, "the write arrives", func() bool {
-			// Use a short deadline so that the ACK can be repeated: Redis ignores an ACK that arrives
+			// Not a limit: the short deadline lets the ACK be repeated. Redis ignores an ACK that arrives
 			// before it has noticed the end of its snapshot.
 			o.Full.Conn.Conn.SetDeadline(time.Now().Add(100 * time.Millisecond))
 			o.Full.Conn.Conn.Write(resp.AppendCommandString(nil, "REPLCONF", "ACK", fmt.Sprint(o.Full.Offset)))
@@ -123,7 +121,7 @@ func TestReplicaOfRedis(t *testing.T) {
 		}
 		want := "*3\r\n$3\r\nSET\r\n$5\r\nwhile\r\n$4\r\naway\r\n"
 		got = o.Conn.Buffered
-		o.Conn.Conn.SetDeadline(time.Now().Add(peerTimeout))
+		o.Conn.Conn.SetDeadline(time.Now().Add(hang.Timeout))
 		for buf := make([]byte, 1000); !strings.Contains(string(got), want); {
 			n, err := o.Conn.Conn.Read(buf)
 			if err != nil {

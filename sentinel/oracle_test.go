@@ -14,6 +14,7 @@ import (
 	"github.com/vedette-ha/vedette/failover"
 	"github.com/vedette-ha/vedette/internal/client"
 	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/internal/testsupport/hang"
 	"github.com/vedette-ha/vedette/internal/testsupport/redistest"
 )
 
@@ -142,7 +143,7 @@ func ask(t *testing.T, c *client.Conn, cmd string) resp.Value {
 	for _, w := range strings.Fields(cmd) {
 		args = append(args, w)
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), hang.Timeout)
 	defer cancel()
 	v, err := c.Do(ctx, args...)
 	if err != nil && v.Err() == nil {
@@ -191,7 +192,7 @@ func infoNames(v resp.Value) (names []string) {
 // waitFor polls ok for up to a minute of real time, since external processes cannot use virtual time.
 func waitFor(t *testing.T, what string, ok func() bool) {
 	t.Helper()
-	for deadline := time.Now().Add(time.Minute); !ok(); time.Sleep(10 * time.Millisecond) {
+	for deadline := time.Now().Add(hang.Timeout); !ok(); time.Sleep(10 * time.Millisecond) {
 		if time.Now().After(deadline) {
 			t.Fatalf("no %s after a minute", what)
 		}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/vedette-ha/vedette/internal/netpoll"
 	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/internal/testsupport/allocs"
 	"github.com/vedette-ha/vedette/server/config"
 )
 
@@ -55,7 +56,7 @@ var longElement = strings.Repeat("long", 30)
 // The fixed work of an event-loop iteration does not allocate.
 func TestIterationDoesNotAllocate(t *testing.T) {
 	s := newDirectSession(t).srv
-	if n := testing.AllocsPerRun(100, s.finishIteration); n > 0 {
+	if n := allocs.PerCall(100, s.finishIteration); n > 0 {
 		t.Errorf("%v allocations", n)
 	}
 }
@@ -98,7 +99,7 @@ func TestNoAllocations(t *testing.T) {
 		for range 5 {
 			c.runIteration(packet)
 		}
-		if n := testing.AllocsPerRun(200, func() { c.runIteration(packet) }); n > 0 {
+		if n := allocs.PerCall(200, func() { c.runIteration(packet) }); n > 0 {
 			t.Errorf("%v: %v allocations", args, n)
 		}
 	}

@@ -4,13 +4,13 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
-	"runtime"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/frontend"
+	"github.com/vedette-ha/vedette/internal/testsupport/allocs"
 	"github.com/vedette-ha/vedette/internal/testsupport/growth"
 	"github.com/vedette-ha/vedette/server/config"
 )
@@ -236,17 +236,16 @@ func TestCommandInManyPackets(t *testing.T) {
 // Declaring a huge length without sending the data allocates little memory.
 func TestDeclaredLengthIsNotPreallocated(t *testing.T) {
 	withVirtualServer(t, defaultConfig, func(t *testing.T, v *virtualServer) {
-		var before, after runtime.MemStats
-		runtime.ReadMemStats(&before)
-		for range 200 {
-			w := v.newClient()
-			w.send("*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$536870912\r\nabc")
-			w = v.newClient()
-			w.send("*1048576\r\n$3\r\nSET\r\n")
-		}
-		synctest.Wait()
-		runtime.ReadMemStats(&after)
-		if grown := int64(after.HeapAlloc) - int64(before.HeapAlloc); grown > 100<<20 {
+		grown := allocs.Bytes(func() {
+			for range 200 {
+				w := v.newClient()
+				w.send("*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$536870912\r\nabc")
+				w = v.newClient()
+				w.send("*1048576\r\n$3\r\nSET\r\n")
+			}
+			synctest.Wait()
+		})
+		if grown > 100<<20 {
 			t.Errorf("400 incomplete requests used %d MB", grown>>20)
 		}
 	})
@@ -320,12 +319,11 @@ func TestUnreadRepliesAreLimited(t *testing.T) {
 		value := strings.Repeat("v", 1<<20)
 		w.send(fmt.Sprintf("*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$%d\r\n%s\r\n", len(value), value))
 		w.expect("+OK\r\n")
-		var before, after runtime.MemStats
-		runtime.ReadMemStats(&before)
-		w.send(strings.Repeat("GET k\r\n", 3000)) // three gigabytes
-		synctest.Wait()
-		runtime.ReadMemStats(&after)
-		if grown := int64(after.TotalAlloc) - int64(before.TotalAlloc); grown > 64<<20 {
+		grown := allocs.Bytes(func() {
+			w.send(strings.Repeat("GET k\r\n", 3000)) // three gigabytes
+			synctest.Wait()
+		})
+		if grown > 64<<20 {
 			t.Errorf("allocated %d MB", grown>>20)
 		}
 		if _, err := io.Copy(io.Discard, w.br); err != nil && !strings.Contains(err.Error(), "reset") {

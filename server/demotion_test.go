@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/vedette-ha/vedette/internal/testsupport/hang"
 	"github.com/vedette-ha/vedette/server/config"
 )
 
@@ -18,7 +19,7 @@ func dialWire(t *testing.T, n *testServer, commands ...string) *wireClient {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { conn.Close() })
-	_ = conn.SetDeadline(time.Now().Add(20 * time.Second))
+	_ = conn.SetDeadline(time.Now().Add(hang.Timeout))
 	w := newWire(t, conn)
 	for _, command := range commands {
 		w.send(command + "\r\n")

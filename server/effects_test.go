@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/vedette-ha/vedette/internal/testsupport/hang"
 	"github.com/vedette-ha/vedette/server/config"
 )
 
@@ -42,7 +43,7 @@ func (w *wireClient) startSync(replconf ...string) {
 
 func (w *wireClient) line() string {
 	w.t.Helper()
-	_ = w.conn.SetReadDeadline(time.Now().Add(time.Minute))
+	_ = w.conn.SetReadDeadline(time.Now().Add(hang.Timeout))
 	s, err := w.br.ReadString('\n')
 	if err != nil {
 		w.t.Fatalf("%q: %v", s, err)

@@ -11,6 +11,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/vedette-ha/vedette/internal/testsupport/growth"
+	"github.com/vedette-ha/vedette/internal/testsupport/hang"
 	"github.com/vedette-ha/vedette/internal/testsupport/memnet"
 	"github.com/vedette-ha/vedette/server/config"
 )
@@ -55,6 +56,7 @@ func FuzzDispatch(f *testing.F) {
 		}
 		hostile, other := dial(), dial()
 		go func() { _, _ = io.Copy(io.Discard, hostile) }()
+		// Not a limit: the server may stop reading.
 		_ = hostile.SetWriteDeadline(time.Now().Add(5 * time.Second))
 		_, _ = hostile.Write(data)
 		checkPing(t, other)
@@ -64,7 +66,7 @@ func FuzzDispatch(f *testing.F) {
 		stop()
 		select {
 		case <-done:
-		case <-time.After(20 * time.Second):
+		case <-time.After(hang.Timeout):
 			t.Fatal("the server did not shut down")
 		}
 	})
@@ -102,7 +104,7 @@ func serveFuzzedWith(t *testing.T, ln net.Listener, change func(*config.Config))
 
 func checkPing(t *testing.T, conn net.Conn) {
 	t.Helper()
-	_ = conn.SetDeadline(time.Now().Add(20 * time.Second))
+	_ = conn.SetDeadline(time.Now().Add(hang.Timeout))
 	if _, err := io.WriteString(conn, "PING\r\n"); err != nil {
 		t.Fatal(err)
 	}

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/internal/testsupport/allocs"
+	"github.com/vedette-ha/vedette/internal/testsupport/hang"
 	"github.com/vedette-ha/vedette/server/config"
 )
 
@@ -38,7 +40,7 @@ func encodeLines(lines string, value []byte) (encoded []byte) {
 // skipReplies reads replies without allocating memory for them, up to the reply to "ECHO end".
 func (w *wireClient) skipReplies() {
 	w.t.Helper()
-	_ = w.conn.SetReadDeadline(time.Now().Add(time.Minute))
+	_ = w.conn.SetReadDeadline(time.Now().Add(hang.Timeout))
 	for {
 		line, err := w.br.ReadString('\n')
 		if err != nil || line[0] == '-' {
@@ -51,13 +53,6 @@ func (w *wireClient) skipReplies() {
 			_, _ = w.br.Discard(n + 2)
 		}
 	}
-}
-
-func heapAfterGC() (allocated, live int) {
-	var m runtime.MemStats
-	runtime.GC()
-	runtime.ReadMemStats(&m)
-	return int(m.TotalAlloc), int(m.HeapAlloc)
 }
 
 // A master and its replica, both with an AOF, allocate a large value once where it arrives, and once more only
@@ -102,18 +97,19 @@ func TestLargeValuesAreNotCopied(t *testing.T) {
 		{"EVAL redis.call('SET','k',ARGV[1]) 0 V", value, 6},
 	} {
 		request := encodeLines(c.lines+";DEL k;WAIT 1 0;ECHO end", c.value)
-		allocatedBefore, liveBefore := heapAfterGC()
-		if _, err := nc.Write(request); err != nil {
-			t.Fatal(err)
-		}
-		w.skipReplies()
-		replica.waitInSync(master)
-		allocated, _ := heapAfterGC()
-		if got := float64(allocated-allocatedBefore) / size; got > float64(c.copies)+0.9 {
+		liveBefore := allocs.Live()
+		allocated := allocs.Bytes(func() {
+			if _, err := nc.Write(request); err != nil {
+				t.Fatal(err)
+			}
+			w.skipReplies()
+			replica.waitInSync(master)
+		})
+		if got := float64(allocated) / size; got > float64(c.copies)+0.9 {
 			t.Errorf("%s allocates %.1f times the value, want %d", c.lines, got, c.copies)
 		}
 		eventually(t, "nothing keeps the value of "+c.lines, func() bool {
-			_, live := heapAfterGC()
+			live := allocs.Live()
 			return live-liveBefore < size/2
 		})
 		runtime.KeepAlive(request)

@@ -5,11 +5,11 @@ import (
 	"fmt"
 	"net"
 	"testing"
-	"time"
 
 	"github.com/rs/zerolog"
 
 	"github.com/vedette-ha/vedette/internal/client"
+	"github.com/vedette-ha/vedette/internal/testsupport/hang"
 	"github.com/vedette-ha/vedette/internal/testsupport/redistest"
 	"github.com/vedette-ha/vedette/internal/text/conf"
 	"github.com/vedette-ha/vedette/server/config"
@@ -43,7 +43,7 @@ func startOnPort(t testing.TB, cfg *config.Config) (*Server, int) {
 
 func dialPort(t *testing.T, port int) *client.Conn {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), hang.Timeout)
 	defer cancel()
 	c, err := client.Dial(ctx, "tcp", fmt.Sprintf("127.0.0.1:%d", port), client.Options{})
 	if err != nil {

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/vedette-ha/vedette/internal/testsupport/hang"
 )
 
 // CLUSTER MIGRATION IMPORT preserves array cursors, idempotency IDs and XNACKed entries, and reports
@@ -63,7 +65,7 @@ func TestImportIsThrottled(t *testing.T) {
 		if to.do("CLUSTER COUNTKEYSINSLOT 3300") == "200" || to.info("connected_slaves") == "0" {
 			t.Fatal("the import never waited")
 		}
-		_ = replica.conn.SetReadDeadline(time.Now().Add(10 * time.Second))
+		_ = replica.conn.SetReadDeadline(time.Now().Add(hang.Timeout))
 		_, err := replica.br.Discard(32 << 10)
 		check(t, err)
 		time.Sleep(10 * time.Millisecond)

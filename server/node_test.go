@@ -8,19 +8,19 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"github.com/rs/zerolog"
 
 	"github.com/vedette-ha/vedette/internal/client"
 	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/internal/testsupport/hang"
 	"github.com/vedette-ha/vedette/internal/testsupport/memnet"
 	"github.com/vedette-ha/vedette/internal/testsupport/redistest"
 	"github.com/vedette-ha/vedette/server/config"
 )
 
 // testTimeout limits any single operation in these tests.
-const testTimeout = 20 * time.Second
+const testTimeout = hang.Timeout
 
 // testServer is a Vedette or Redis server under test, with a client connection.
 type testServer struct {

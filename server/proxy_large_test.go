@@ -2,11 +2,11 @@ package server
 
 import (
 	"fmt"
-	"runtime"
 	"strings"
 	"testing"
 
 	"github.com/vedette-ha/vedette/internal/resume"
+	"github.com/vedette-ha/vedette/internal/testsupport/allocs"
 )
 
 // attachDirect makes c a proxy's session whose next request has number 0.
@@ -18,17 +18,15 @@ func attachDirect(c *session) {
 // Copying a pipeline's large replies for resumption would delay all other clients.
 func TestProxySessionsDoNotCopyLargeReplies(t *testing.T) {
 	for _, size := range []int{100_000, 1_000_000, minLargeSize} {
-		allocated := func(prepare func(*session)) uint64 {
+		allocated := func(prepare func(*session)) int {
 			c := newDirectSession(t)
 			c.runIteration(request("SET", "k", strings.Repeat("x", size)))
 			prepare(c)
-			var before, after runtime.MemStats
-			runtime.ReadMemStats(&before)
-			c.consume([]byte(strings.Repeat("GET k\r\n", 20)))
-			runtime.ReadMemStats(&after)
-			return after.TotalAlloc - before.TotalAlloc
+			return allocs.Bytes(func() {
+				c.consume([]byte(strings.Repeat("GET k\r\n", 20)))
+			})
 		}
-		if direct, proxied := allocated(func(*session) {}), allocated(attachDirect); proxied > direct+uint64(10*size) {
+		if direct, proxied := allocated(func(*session) {}), allocated(attachDirect); proxied > direct+10*size {
 			t.Errorf("20 replies of %d bytes allocate %d bytes, but %d on a direct connection", size, proxied, direct)
 		}
 	}

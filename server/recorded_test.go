@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/internal/testsupport/hang"
 	"github.com/vedette-ha/vedette/internal/testsupport/redistest"
 	"github.com/vedette-ha/vedette/server/config"
 )
@@ -89,7 +90,7 @@ func (s *scriptClient) run(t *testing.T, script *redistest.Script) map[int]strin
 
 func (s *scriptClient) do(t *testing.T, args ...string) string {
 	t.Helper()
-	_ = s.conn.SetDeadline(time.Now().Add(30 * time.Second))
+	_ = s.conn.SetDeadline(time.Now().Add(hang.Timeout))
 	if _, err := s.conn.Write(resp.AppendCommandString(nil, args...)); err != nil {
 		t.Fatalf("%q: %v", args, err)
 	}

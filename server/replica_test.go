@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/internal/testsupport/hang"
 	"github.com/vedette-ha/vedette/server/config"
 )
 
@@ -28,7 +29,7 @@ func TestReplication(t *testing.T) {
 		master.do("INCR streamed")
 		master.do("SET other 1")
 		master.do("EXEC")
-		master.want("WAIT 1 10000", "1")
+		master.want("WAIT 1 0", "1")
 		replica.want("GET key", "value")
 		replica.do("SELECT 5")
 		replica.want("GET streamed", "2")
@@ -89,7 +90,7 @@ func TestFailoverCommand(t *testing.T) {
 				}
 			}()
 			time.Sleep(20 * time.Millisecond)
-			master.want("FAILOVER TIMEOUT 10000", "OK")
+			master.want(fmt.Sprint("FAILOVER TIMEOUT ", hang.Timeout.Milliseconds()), "OK")
 			acked = <-last
 			master.waitInSync(replica)
 			master.want("GET n", fmt.Sprint(acked))
@@ -205,7 +206,8 @@ func TestTruncatedTransaction(t *testing.T) {
 			if asked <- request; n == 0 {
 				fmt.Fprintf(conn, "+FULLRESYNC %s 100\r\n$%d\r\n%s", id, len(rdbEmpty), rdbEmpty)
 				fmt.Fprint(conn, before+half)
-				time.Sleep(200 * time.Millisecond) // let the replica read everything
+				_ = conn.(*net.TCPConn).CloseWrite()
+				_, _ = io.Copy(io.Discard, conn) // the replica closes once it has read everything
 				conn.Close()
 				continue
 			}
@@ -299,7 +301,7 @@ func TestReplicaExpiry(t *testing.T) {
 	master, replica := startServer(t, nil), startServer(t, nil)
 	replica.replicaOf(master)
 	master.do("SET gone soon PX 50")
-	master.do("WAIT 1 10000")
+	master.do("WAIT 1 0")
 	eventually(t, "the key is gone for clients", func() bool { return replica.do("GET gone") == "(nil)" })
 	eventually(t, "the master propagates the deletion", func() bool { return replica.do("DBSIZE") == "0" })
 	replica.waitInSync(master)

@@ -2,10 +2,11 @@ package server
 
 import (
 	"fmt"
-	"runtime"
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/vedette-ha/vedette/internal/testsupport/allocs"
 )
 
 // Huge arguments of denied, slow or invalid commands are not retained in full, for example by the slow
@@ -22,10 +23,7 @@ func TestHugeArgumentsAreNotRetained(t *testing.T) {
 	s.addSession(c)
 	c.runIteration(request("AUTH", "limited", ""))
 	heap := func() int {
-		runtime.GC()
-		var m runtime.MemStats
-		runtime.ReadMemStats(&m)
-		return int(m.HeapAlloc) - s.spareOut.Bytes // exclude the buffer pool, which is bounded
+		return allocs.Live() - s.spareOut.Bytes // exclude the buffer pool, which is bounded
 	}
 	before := heap()
 	for _, argv := range [][]string{

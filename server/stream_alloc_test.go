@@ -1,6 +1,10 @@
 package server
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/vedette-ha/vedette/internal/testsupport/allocs"
+)
 
 // Common stream commands do not allocate, apart from an occasional new node.
 func TestNoAllocationsOfStreams(t *testing.T) {
@@ -24,7 +28,7 @@ func TestNoAllocationsOfStreams(t *testing.T) {
 		for range 5 {
 			c.runIteration(packet)
 		}
-		if n := testing.AllocsPerRun(200, func() { c.runIteration(packet) }); n > 0 {
+		if n := allocs.PerCall(200, func() { c.runIteration(packet) }); n > 0 {
 			t.Errorf("%v: %v allocations", args, n)
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/vedette-ha/vedette/internal/testsupport/hang"
 	"github.com/vedette-ha/vedette/server/config"
 )
 
@@ -58,7 +59,7 @@ func TestUnreadInputDoesNotBlockScriptKill(t *testing.T) {
 	}
 	go func() { _, _ = nc.Write(slices.Repeat(request("PING"), 1<<18)) }()
 	other := dialPort(t, port)
-	for end := time.Now().Add(time.Minute); ; {
+	for end := time.Now().Add(hang.Timeout); ; {
 		reply, err := other.Do(t.Context(), "SCRIPT", "KILL")
 		if err == nil && reply.Text() == "OK" {
 			return
@@ -84,7 +85,7 @@ func testDisconnectedPop(t *testing.T, threads int) {
 	observer := dialPort(t, port)
 	await := func(want string, args ...any) {
 		t.Helper()
-		for end := time.Now().Add(time.Minute); ; {
+		for end := time.Now().Add(hang.Timeout); ; {
 			reply, err := observer.Do(t.Context(), args...)
 			if err == nil && strings.Contains(reply.Text(), want) {
 				return

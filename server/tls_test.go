@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/client"
+	"github.com/vedette-ha/vedette/internal/testsupport/hang"
 	"github.com/vedette-ha/vedette/internal/testsupport/redistest"
 	"github.com/vedette-ha/vedette/internal/testsupport/testca"
 	"github.com/vedette-ha/vedette/internal/tlsconfig"
@@ -36,7 +37,7 @@ func dialTLS(t *testing.T, ca *testca.CA, port string) *client.Conn {
 	if err != nil {
 		t.Fatal(err)
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), hang.Timeout)
 	defer cancel()
 	c, err := client.Dial(ctx, "tcp", "127.0.0.1:"+port, client.Options{Dial: id.Dialer(new(net.Dialer).DialContext)})
 	if err != nil {

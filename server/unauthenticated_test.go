@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/vedette-ha/vedette/internal/testsupport/hang"
 	"github.com/vedette-ha/vedette/internal/testsupport/memnet"
 	"github.com/vedette-ha/vedette/server/config"
 )
@@ -65,7 +66,7 @@ func TestUnauthenticatedAfterReset(t *testing.T) {
 			t.Fatalf("%s = %s, %v", args, reply.Text(), err)
 		}
 	}
-	for end := time.Now().Add(time.Minute); ; {
+	for end := time.Now().Add(hang.Timeout); ; {
 		reply, err := dialPort(t, port).Do(t.Context(), "AUTH", "secret")
 		if err == nil && reply.Text() == "OK" {
 			return
@@ -238,6 +239,7 @@ func FuzzUnauthenticated(f *testing.F) {
 			all, _ := io.ReadAll(io.LimitReader(unauth.br, 1<<20))
 			replies <- string(all)
 		}()
+		// Not a limit: the server may stop reading.
 		_ = unauth.conn.SetWriteDeadline(time.Now().Add(5 * time.Second))
 		_, _ = unauth.conn.Write(append(data, "\r\nQUIT\r\nQUIT\r\n"...))
 		user.send("GET k\r\nDBSIZE\r\n")

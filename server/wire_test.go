@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/vedette-ha/vedette/internal/testsupport/hang"
 )
 
 // wireClient is a test client that sends and checks raw protocol bytes.
@@ -37,7 +39,7 @@ func (w *wireClient) send(raw string) {
 func (w *wireClient) expect(want string) {
 	w.t.Helper()
 	got := make([]byte, len(want))
-	_ = w.conn.SetReadDeadline(time.Now().Add(time.Minute))
+	_ = w.conn.SetReadDeadline(time.Now().Add(hang.Timeout))
 	n, err := io.ReadFull(w.br, got)
 	if string(got[:n]) != want {
 		w.t.Fatalf("got %.200q (%v), want %.200q", got[:n], err, want)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/vedette-ha/vedette/internal/testsupport/hang"
 	"github.com/vedette-ha/vedette/vedettetest"
 )
 
@@ -20,7 +21,7 @@ func connect(t *testing.T, s *vedettetest.Server, d time.Duration) *redis.Client
 	return db
 }
 
-const testTimeout = time.Minute // generous, for slow hosts
+const testTimeout = hang.Timeout
 
 // must returns a command's result, failing the test on error.
 func must[T any](t *testing.T, cmd interface{ Result() (T, error) }) T {

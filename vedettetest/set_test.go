@@ -14,6 +14,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/vedette-ha/vedette/internal/testsupport/hang"
 	"github.com/vedette-ha/vedette/vedettetest"
 )
 
@@ -174,7 +175,7 @@ func TestNoResourceLeaks(t *testing.T) {
 	}
 	// Poll, because the Raft transport does not wait for its goroutines to exit.
 	for began := time.Now(); len(goroutines(t)) > 0; runtime.Gosched() {
-		if time.Since(began) > time.Minute {
+		if time.Since(began) > hang.Timeout {
 			t.Fatalf("leaked goroutines:\n%s", strings.Join(goroutines(t), "\n\n"))
 		}
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/vedette-ha/vedette/internal/diagnosis"
 	"github.com/vedette-ha/vedette/internal/info"
+	"github.com/vedette-ha/vedette/internal/testsupport/hang"
 	"github.com/vedette-ha/vedette/internal/testsupport/redistest"
 )
 
@@ -32,7 +33,7 @@ func TestEveryMasterIsQueried(t *testing.T) {
 			return fmt.Sprintf("$%d\r\n%s\r\n", len(text), text)
 		})
 	}
-	d := Open(Access{Timeout: time.Minute})
+	d := Open(Access{Timeout: hang.Timeout})
 	defer d.Close()
 	c, err := d.Cluster(t.Context(), []string{first})
 	if err != nil {
@@ -81,7 +82,7 @@ func TestClusterTakesTheMajorityView(t *testing.T) {
 			return fmt.Sprintf("$%d\r\n%s\r\n", len(text), text)
 		})
 	}
-	d := Open(Access{Timeout: time.Minute})
+	d := Open(Access{Timeout: hang.Timeout})
 	defer d.Close()
 	first := listeners["A"].Addr().String()
 	c, err := d.Cluster(t.Context(), []string{first})

@@ -17,6 +17,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/vedette-ha/vedette/internal/testsupport/hang"
 	"github.com/vedette-ha/vedette/internal/tlsconfig"
 )
 
@@ -81,7 +82,7 @@ func TestTLS(t *testing.T) {
 			}()
 		}
 	}()
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), hang.Timeout)
 	defer cancel()
 	c, err := Dial(ctx, "tcp", l.Addr().String(), Options{TLS: &tls.Config{RootCAs: pool}})
 	if err != nil {

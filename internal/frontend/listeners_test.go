@@ -17,6 +17,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/vedette-ha/vedette/internal/netpoll"
+	"github.com/vedette-ha/vedette/internal/testsupport/hang"
 	"github.com/vedette-ha/vedette/internal/testsupport/memnet"
 	"github.com/vedette-ha/vedette/internal/testsupport/redistest"
 	"github.com/vedette-ha/vedette/internal/testsupport/testca"
@@ -55,7 +56,7 @@ func dialAndRead(t *testing.T, dial tlsconfig.Dial, port int) string {
 		return "refused"
 	}
 	defer nc.Close()
-	_ = nc.SetDeadline(time.Now().Add(10 * time.Second))
+	_ = nc.SetDeadline(time.Now().Add(hang.Timeout))
 	if _, ok := nc.(*tls.Conn); !ok {
 		fmt.Fprint(nc, "PING\r\n") // a mixed port waits for the first byte
 	}

@@ -11,6 +11,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/vedette-ha/vedette/internal/testsupport/hang"
 )
 
 // echoSession is a test session that writes back its input.
@@ -139,7 +141,7 @@ func expectEcho(t *testing.T, nc net.Conn, size int, echoed *sync.Map) {
 			t.Error(err)
 		}
 	}()
-	_ = nc.SetReadDeadline(time.Now().Add(time.Minute))
+	_ = nc.SetReadDeadline(time.Now().Add(hang.Timeout))
 	got := make([]byte, size)
 	if n, err := io.ReadFull(nc, got); err != nil {
 		t.Errorf("after %d of %d bytes: %v", n, size, err)

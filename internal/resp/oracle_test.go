@@ -10,11 +10,9 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/internal/testsupport/hang"
 	"github.com/vedette-ha/vedette/internal/testsupport/redistest"
 )
-
-// oracleDeadline is the timeout for replies from redis-server.
-const oracleDeadline = time.Minute
 
 // exchange sends raw bytes and returns the server's output, reading until it ends with end or the
 // connection closes.
@@ -25,7 +23,7 @@ func exchange(t *testing.T, addr, in, end string) string {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	c.SetDeadline(time.Now().Add(oracleDeadline))
+	c.SetDeadline(time.Now().Add(hang.Timeout))
 	go io.WriteString(c, in)
 	var got []byte
 	buf := make([]byte, 64<<10)

@@ -7,10 +7,11 @@ import (
 	"io"
 	"math"
 	"reflect"
-	"runtime"
 	"strings"
 	"testing"
 	"testing/iotest"
+
+	"github.com/vedette-ha/vedette/internal/testsupport/allocs"
 )
 
 // encode writes v as a server that speaks RESP3 would.
@@ -149,15 +150,14 @@ func TestReaderRejectsInvalidReplies(t *testing.T) {
 
 // A huge declared length does not cause a huge allocation.
 func TestReaderDoesNotTrustLengths(t *testing.T) {
-	var before, after runtime.MemStats
-	runtime.ReadMemStats(&before)
-	for _, in := range []string{"$900000000\r\nabc", "*16000000\r\n", strings.Repeat("*10000\r\n", 30)} {
-		if _, err := read(in, DefaultReaderLimits()); err == nil {
-			t.Errorf("%.20q: want an error", in)
+	used := allocs.Bytes(func() {
+		for _, in := range []string{"$900000000\r\nabc", "*16000000\r\n", strings.Repeat("*10000\r\n", 30)} {
+			if _, err := read(in, DefaultReaderLimits()); err == nil {
+				t.Errorf("%.20q: want an error", in)
+			}
 		}
-	}
-	runtime.ReadMemStats(&after)
-	if used := after.TotalAlloc - before.TotalAlloc; used > 1<<20 {
+	})
+	if used > 1<<20 {
 		t.Errorf("%d bytes allocated", used)
 	}
 }

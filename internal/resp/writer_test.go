@@ -5,6 +5,8 @@ import (
 	"math"
 	"strconv"
 	"testing"
+
+	"github.com/vedette-ha/vedette/internal/testsupport/allocs"
 )
 
 func TestWriter(t *testing.T) {
@@ -105,7 +107,7 @@ func FuzzParseInt(f *testing.F) {
 // ParseFloat and ParseInt do not allocate.
 func TestNumbersDoNotAllocate(t *testing.T) {
 	text, hex := []byte("-123.456e7"), []byte("0x1.8p3")
-	if n := testing.AllocsPerRun(100, func() { ParseFloat(text); ParseFloat(hex); ParseInt(text) }); n > 0 {
+	if n := allocs.PerCall(100, func() { ParseFloat(text); ParseFloat(hex); ParseInt(text) }); n > 0 {
 		t.Errorf("%v allocations", n)
 	}
 }

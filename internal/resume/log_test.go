@@ -1,12 +1,16 @@
 package resume
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/vedette-ha/vedette/internal/testsupport/allocs"
+)
 
 // A client that repeats a pipeline of reads costs one allocation for each.
 func TestRepeatedPipelineAllocatesOnce(t *testing.T) {
 	var l Log
 	reply := make([]byte, 100)
-	allocations := testing.AllocsPerRun(10, func() {
+	allocations := allocs.PerCall(10, func() {
 		for range 16 {
 			l.Add(reply)
 		}

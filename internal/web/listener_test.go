@@ -6,6 +6,8 @@ import (
 	"net/http"
 	"testing"
 	"time"
+
+	"github.com/vedette-ha/vedette/internal/testsupport/hang"
 )
 
 // A new request succeeds even when idle or stalled connections fill the limit.
@@ -39,7 +41,7 @@ func TestIdleConnectionsAreEvicted(t *testing.T) {
 				held = append(held, conn)
 			}
 			var last error
-			for end := time.Now().Add(time.Minute); time.Now().Before(end); { // active connections are evicted only after stallTimeout
+			for end := time.Now().Add(hang.Timeout); time.Now().Before(end); { // active connections are evicted only after stallTimeout
 				client := http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
 				res, err := client.Get("http://" + addr)
 				if last = err; err == nil {
@@ -54,7 +56,7 @@ func TestIdleConnectionsAreEvicted(t *testing.T) {
 			if first != "" {
 				return // the eviction order is not deterministic in these cases
 			}
-			_ = held[0].SetReadDeadline(time.Now().Add(time.Minute))
+			_ = held[0].SetReadDeadline(time.Now().Add(hang.Timeout))
 			if _, err := io.Copy(io.Discard, held[0]); err != nil {
 				t.Errorf("oldest connection was not closed: %v", err)
 			}

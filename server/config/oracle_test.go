@@ -13,6 +13,7 @@ import (
 
 	"github.com/vedette-ha/vedette/internal/client"
 	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/internal/testsupport/hang"
 	"github.com/vedette-ha/vedette/internal/testsupport/redistest"
 	"github.com/vedette-ha/vedette/internal/text/conf"
 )
@@ -50,7 +51,7 @@ func (o *oracle) file() string { return filepath.Join(o.dir, "redis.conf") }
 
 func (o *oracle) connect() {
 	o.t.Helper()
-	ctx, cancel := context.WithTimeout(o.t.Context(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(o.t.Context(), hang.Timeout)
 	defer cancel()
 	for {
 		c, err := client.Dial(ctx, "unix", o.dir+"/s", client.Options{})

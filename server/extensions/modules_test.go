@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/vedette-ha/vedette/internal/testsupport/hang"
 	"github.com/vedette-ha/vedette/internal/testsupport/redistest"
 	"github.com/vedette-ha/vedette/server/config"
 	"github.com/vedette-ha/vedette/server/internal/servertest"
@@ -163,7 +164,7 @@ func TestModuleFailsOverAndIsReplaced(t *testing.T) {
 	}()
 	<-started
 	master.Want("MODULE LOAD "+path+" another time", "OK")
-	master.Want("FAILOVER TIMEOUT 10000", "OK")
+	master.Want(fmt.Sprint("FAILOVER TIMEOUT ", hang.Timeout.Milliseconds()), "OK")
 	acked := <-last
 	master.WaitInSync(replica)
 	replica.Want("ROARING.COUNT k", fmt.Sprint(acked))

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/vedette-ha/vedette/internal/testsupport/hang"
 	"github.com/vedette-ha/vedette/internal/testsupport/redistest"
 	"github.com/vedette-ha/vedette/server/config"
 	"github.com/vedette-ha/vedette/server/internal/servertest"
@@ -137,7 +138,7 @@ func TestCustomValuesFailOver(t *testing.T) {
 			}
 		}(acked)
 		<-started
-		master.Want("FAILOVER TIMEOUT 10000", "OK")
+		master.Want(fmt.Sprint("FAILOVER TIMEOUT ", hang.Timeout.Milliseconds()), "OK")
 		acked = <-last
 		master.WaitInSync(replica)
 		master, replica = replica, master

@@ -14,6 +14,7 @@ import (
 
 	"github.com/vedette-ha/vedette/internal/encoding/listpack"
 	"github.com/vedette-ha/vedette/internal/encoding/rdb"
+	"github.com/vedette-ha/vedette/internal/testsupport/allocs"
 	"github.com/vedette-ha/vedette/server/keyspace"
 )
 
@@ -109,7 +110,7 @@ func TestBatchOfBlobs(t *testing.T) {
 	lp := listpack.Append(listpack.Append(listpack.New(), []byte("a")), []byte("12"))
 	for version, want := range map[int]rdb.Type{10: rdb.TypeSet, 11: rdb.TypeSetListpack} {
 		b := &Batch{buf: make([]byte, 0, 1<<20)}
-		if n := testing.AllocsPerRun(100, func() {
+		if n := allocs.PerCall(100, func() {
 			b.AddBlob(0, rdb.NoMeta(), []byte("s"), keyspace.Set, keyspace.Listpack, lp)
 		}); n != 0 {
 			t.Errorf("%v allocations", n)

@@ -12,6 +12,7 @@ import (
 	"github.com/vedette-ha/vedette/backup/internal/archive"
 	"github.com/vedette-ha/vedette/backup/internal/catalog"
 	"github.com/vedette-ha/vedette/backup/internal/objects"
+	"github.com/vedette-ha/vedette/internal/testsupport/hang"
 )
 
 // fill takes a backup, and stores three seconds of stream. It returns the backup and the second segment.
@@ -144,7 +145,7 @@ func TestRunRetractsDuringBackOff(t *testing.T) {
 		if strings.Contains(reply, `"missing":true`) && !strings.Contains(reply, "recovery_point") {
 			return
 		}
-		if time.Since(began) > 30*time.Second {
+		if time.Since(began) > hang.Timeout {
 			t.Fatalf("the sentinel holds %s", reply)
 		}
 	}

@@ -21,6 +21,7 @@ import (
 	"github.com/vedette-ha/vedette/backup/internal/source"
 	"github.com/vedette-ha/vedette/internal/admin"
 	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/internal/testsupport/hang"
 	"github.com/vedette-ha/vedette/vedettetest"
 )
 
@@ -62,7 +63,7 @@ func newFixture(t *testing.T, serverLines ...string) *fixture {
 }
 
 func open(t *testing.T, sentinels []string, server string) *source.Source {
-	d := admin.Open(admin.Access{Sentinels: sentinels, Timeout: 5 * time.Second})
+	d := admin.Open(admin.Access{Sentinels: sentinels, Timeout: hang.Timeout})
 	t.Cleanup(d.Close)
 	return must(source.Open(t.Context(), d, server))
 }
@@ -96,7 +97,7 @@ func (f *fixture) start() (stop func()) {
 // checkpoint writes until the archive can restore a time after the call, and returns that time.
 func (f *fixture) checkpoint() time.Time {
 	f.t.Helper()
-	for began := time.Now(); time.Since(began) < 30*time.Second; time.Sleep(50 * time.Millisecond) {
+	for began := time.Now(); time.Since(began) < hang.Timeout; time.Sleep(50 * time.Millisecond) {
 		f.do(f.set.Master(), "INCR", "checkpoints")
 		if ranges := f.index().Ranges(); len(ranges) > 0 && ranges[len(ranges)-1].To.After(began.Add(100*time.Millisecond)) {
 			return ranges[len(ranges)-1].To

@@ -10,6 +10,7 @@ import (
 	"github.com/vedette-ha/vedette/backup/internal/archive"
 	"github.com/vedette-ha/vedette/backup/internal/objects"
 	"github.com/vedette-ha/vedette/backup/internal/source"
+	"github.com/vedette-ha/vedette/internal/testsupport/hang"
 	"github.com/vedette-ha/vedette/vedettetest"
 )
 
@@ -43,7 +44,7 @@ func TestReplicaOfAStaleMasterIsRefused(t *testing.T) {
 	select {
 	case err := <-ended:
 		refused("recording", err, "too few in-sync replicas")
-	case <-time.After(time.Minute):
+	case <-time.After(hang.Timeout):
 		t.Fatal("the stream is still being recorded")
 	}
 	_, err := f.connect(t.Context(), replica.Addr())

@@ -10,13 +10,13 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
-	"runtime"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/vedette-ha/vedette/internal/testsupport/allocs"
 	"github.com/vedette-ha/vedette/internal/testsupport/redistest"
 	"github.com/vedette-ha/vedette/internal/testsupport/s3test"
 )
@@ -225,6 +225,7 @@ func TestS3CancelInterruptsWaiting(t *testing.T) {
 		put(t, f.open(t, l), "x", randomBytes(100))
 		l.stall, l.retryFor, l.backoff = time.Hour, time.Hour, time.Hour
 		f.inject(when(func(r *http.Request) bool { return r.Method == "GET" }, fault))
+		// Not a limit: the context must expire.
 		ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 		ops := operations(ctx, f.open(t, l), "x")
 		delete(ops, "Put")
@@ -425,11 +426,10 @@ func TestS3PutDoesNotBufferParts(t *testing.T) {
 	}))
 	l := defaultS3Limits()
 	s := f.open(t, l)
-	var before, after runtime.MemStats
-	runtime.ReadMemStats(&before)
-	must(t, s.Put(t.Context(), "x", readerAtFunc(zeros), concurrentParts*l.partBytes))
-	runtime.ReadMemStats(&after)
-	if allocated := after.TotalAlloc - before.TotalAlloc; allocated > 6<<20 {
+	allocated := allocs.Bytes(func() {
+		must(t, s.Put(t.Context(), "x", readerAtFunc(zeros), concurrentParts*l.partBytes))
+	})
+	if allocated > 6<<20 {
 		t.Errorf("Put allocated %d bytes", allocated)
 	}
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/vedette-ha/vedette/backup/internal/source"
 	"github.com/vedette-ha/vedette/internal/admin"
 	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/internal/testsupport/hang"
 	"github.com/vedette-ha/vedette/vedettetest"
 )
 
@@ -45,7 +46,7 @@ func start(t *testing.T, directives ...string) *server {
 }
 
 func attach(t *testing.T, running *vedettetest.Server) *server {
-	d := admin.Open(admin.Access{Timeout: 10 * time.Second})
+	d := admin.Open(admin.Access{Timeout: hang.Timeout})
 	t.Cleanup(d.Close)
 	s := &server{t: t, addr: running.Addr(), dir: t.TempDir()}
 	s.Job = &job.Job{Source: must(source.Open(t.Context(), d, s.addr)), Log: zerolog.Nop(),
@@ -126,7 +127,7 @@ func (s *server) record(writes func()) {
 		ended <- s.Run(ctx, job.Schedule{Every: time.Hour, Keep: catalog.Retention{Last: 9}, Stream: true})
 	}()
 	await := func(done func(*archive.Index) bool) {
-		for began := time.Now(); !done(must(s.Archive.Load(ctx))) && time.Since(began) < 30*time.Second; {
+		for began := time.Now(); !done(must(s.Archive.Load(ctx))) && time.Since(began) < hang.Timeout; {
 			time.Sleep(10 * time.Millisecond)
 		}
 	}

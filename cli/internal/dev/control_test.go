@@ -8,6 +8,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/vedette-ha/vedette/internal/testsupport/hang"
 )
 
 // fakeTarget counts operations without running them.
@@ -47,7 +49,7 @@ func dialControl(t *testing.T, addr net.Addr) net.Conn {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { c.Close() })
-	_ = c.SetDeadline(time.Now().Add(20 * time.Second))
+	_ = c.SetDeadline(time.Now().Add(hang.Timeout))
 	return c
 }
 

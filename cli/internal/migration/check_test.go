@@ -9,16 +9,16 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/internal/testsupport/hang"
 	"github.com/vedette-ha/vedette/internal/testsupport/redistest"
 	"github.com/vedette-ha/vedette/server/config"
 	"github.com/vedette-ha/vedette/vedettetest"
 )
 
-func endpoint(addr string) Endpoint { return Endpoint{Addr: addr, Timeout: 20 * time.Second} }
+func endpoint(addr string) Endpoint { return Endpoint{Addr: addr, Timeout: hang.Timeout} }
 
 func dial(t *testing.T, addr string) *server {
 	t.Helper()

@@ -84,6 +84,7 @@ func TestLongBackupOutlastsS3Faults(t *testing.T) {
 		harness.Eventually(t, func() error { // two cycles, so that an upload has met the fault
 			clients := c.Do("CLIENT", "LIST").Text
 			for line := range strings.Lines(clients) {
+				// Not a limit: this is the shortest wait.
 				if strings.Contains(line, "cmd=replconf") && strings.Contains(line, " omem=0 ") && time.Since(sent) > 2*time.Second {
 					return nil
 				}

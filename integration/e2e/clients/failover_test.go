@@ -97,6 +97,7 @@ func startClients(t *testing.T, s *harness.Set) []*workload.Progress {
 // write calls set with consecutive sequence numbers until ctx is done, retrying failed writes.
 func write(ctx context.Context, c *workload.Progress, set func(ctx context.Context, key, value string) error) {
 	for n := 1; ctx.Err() == nil; {
+		// Not a limit: a write that times out is retried.
 		once, cancel := context.WithTimeout(ctx, 5*time.Second)
 		if err := set(once, c.Key(n), strconv.Itoa(n)); err == nil {
 			c.RecordAck(n)

@@ -18,6 +18,7 @@ import (
 	"github.com/redis/rueidis"
 
 	"github.com/vedette-ha/vedette/integration/internal/harness"
+	"github.com/vedette-ha/vedette/internal/testsupport/hang"
 )
 
 // These tests exercise unmodified client libraries: reads, writes, pipelines, transactions, SCAN and
@@ -160,7 +161,7 @@ func checkClientSideCache(ctx context.Context, t *testing.T, c rueidis.Client, p
 func TestRedigo(t *testing.T) {
 	harness.Parallel(t)
 	p := harness.StartVedette(t)
-	c, err := redis.Dial("tcp", p.Addr(), redis.DialReadTimeout(20*time.Second))
+	c, err := redis.Dial("tcp", p.Addr(), redis.DialReadTimeout(hang.Timeout))
 	harness.Must(t, err)
 	defer c.Close()
 	_, err = c.Do("SET", "k", "v")

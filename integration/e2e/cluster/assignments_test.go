@@ -11,6 +11,7 @@ import (
 
 	"github.com/vedette-ha/vedette/integration/internal/harness"
 	"github.com/vedette-ha/vedette/internal/reference/loopback"
+	"github.com/vedette-ha/vedette/internal/testsupport/hang"
 )
 
 // fakeSupervisor sends supervision commands to a cluster in place of sentinels. Its fields stand in for
@@ -25,12 +26,12 @@ type fakeSupervisor struct {
 
 // send sends one command on a connection that has a sentinel's client name.
 func (h *fakeSupervisor) send(node int, args ...string) error {
-	conn, err := net.DialTimeout("tcp", h.c.Nodes[node].Addr(), 2*time.Second)
+	conn, err := net.DialTimeout("tcp", h.c.Nodes[node].Addr(), hang.Timeout)
 	if err != nil {
 		return err
 	}
 	defer conn.Close()
-	_ = conn.SetDeadline(time.Now().Add(20 * time.Second))
+	_ = conn.SetDeadline(time.Now().Add(hang.Timeout))
 	if _, err := conn.Write(append(harness.Encode([]string{"CLIENT", "SETNAME", "sentinel-test-cmd"}), harness.Encode(args)...)); err != nil {
 		return err
 	}

@@ -58,6 +58,7 @@ func TestClusterWithRedis(t *testing.T) {
 		harness.Eventually(t, func() error { // retry, because Redis abandons a manual failover after 5 s
 			harness.RedisCLI(t, master, "", "CLUSTER", "FAILOVER")
 			var role string
+			// Not a limit: the failover is requested again.
 			for end := time.Now().Add(6 * time.Second); time.Now().Before(end); time.Sleep(50 * time.Millisecond) {
 				if role = harness.Dial(t, master).Do("ROLE").Raw; strings.Contains(role, "master") {
 					return nil

@@ -110,7 +110,7 @@ func (k *migrationCrashTest) kill(v crashVictim, step string) {
 		})
 	}
 	source, target := k.c.Nodes[at], k.c.Nodes[1-at]
-	// Give up after a second, because the migration may pass the step between two polls.
+	// Not a limit: the migration may pass the step between two polls, and is then killed later.
 	for end := time.Now().Add(time.Second); time.Now().Before(end); {
 		all, err := harness.QueryAddr(source.Addr(), "CLUSTER", "GETSLOTMIGRATIONS")
 		if err != nil || len(all.Elems) > 0 && (harness.Pairs(all.Elems[0])["state"] == step || harness.Pairs(all.Elems[0])["state"] == "success") {

@@ -121,6 +121,7 @@ func promoteByElection(t *testing.T, c *loopback.Cluster, node int) {
 		if err != nil || role.Elems[0].Text == "master" {
 			return err
 		}
+		// Not a limit: the failover is requested again.
 		if time.Since(asked) > 6*time.Second { // a manual failover times out after 5 s
 			asked = time.Now()
 			_, err = harness.QueryAddr(addr, "CLUSTER", "FAILOVER")

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/integration/internal/harness"
+	"github.com/vedette-ha/vedette/internal/testsupport/hang"
 )
 
 // TestRecipes feeds the examples in docs/recipes to redis-cli and compares the output with the page, on
@@ -230,7 +231,7 @@ func (m *terminal) read() string {
 	case line := <-m.lines:
 		m.subscribed = m.subscribed || strings.HasPrefix(line, "Reading messages")
 		return line
-	case <-time.After(time.Minute):
+	case <-time.After(hang.Timeout):
 		m.t.Fatal("redis-cli prints nothing")
 		return ""
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/vedette-ha/vedette/integration/internal/harness"
 	"github.com/vedette-ha/vedette/integration/internal/workload"
+	"github.com/vedette-ha/vedette/internal/testsupport/hang"
 )
 
 // TestReplicationStreams sends random commands to Vedette and redis-server and compares their
@@ -61,7 +62,7 @@ func openReplicationStream(t *testing.T, proc *harness.Process) *replicationStre
 	p.Do("REPLCONF", "listening-port", "1", "capa", "eof", "capa", "psync2")
 	s := &replicationStream{t, p.Reader, p}
 	p.Send("PSYNC", "?", "-1")
-	_ = p.Conn.SetReadDeadline(time.Now().Add(time.Minute))
+	_ = p.Conn.SetReadDeadline(time.Now().Add(hang.Timeout))
 	if line := s.line(); !strings.HasPrefix(line, "+FULLRESYNC") {
 		t.Fatalf("PSYNC: %q", line)
 	}
@@ -113,7 +114,7 @@ func (s *replicationStream) until(mark string) {
 // upTo returns the commands before mark, omitting PING, REPLCONF and SELECT.
 func (s *replicationStream) upTo(mark string) (cmds [][]string) {
 	s.t.Helper()
-	_ = s.p.Conn.SetReadDeadline(time.Now().Add(time.Minute))
+	_ = s.p.Conn.SetReadDeadline(time.Now().Add(hang.Timeout))
 	for {
 		r, err := harness.ReadReply(s.br)
 		if err != nil {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/vedette-ha/vedette/integration/internal/harness"
 	"github.com/vedette-ha/vedette/integration/internal/workload"
+	"github.com/vedette-ha/vedette/internal/testsupport/hang"
 )
 
 // scriptsThatWrite exercise effects replication. Each entry is a script followed by its keys.
@@ -242,7 +243,7 @@ func TestBusyScript(t *testing.T) {
 	c.Send("SHUTDOWN", "NOSAVE")
 	select {
 	case <-master.Done():
-	case <-time.After(time.Minute):
+	case <-time.After(hang.Timeout):
 		t.Fatal("the server did not exit on SHUTDOWN NOSAVE")
 	}
 	awaitReplicaValue("2")

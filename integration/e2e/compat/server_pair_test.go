@@ -81,6 +81,7 @@ func (w *serverPair) send(p *connPair, args []string) {
 // blocked client.
 func (w *serverPair) awaitServerRead(p *connPair) {
 	for _, c := range p.peers {
+		// Not a limit: a blocked client's input may stay unread.
 		for end := time.Now().Add(100 * time.Millisecond); harness.HasUnreadInput(c) && time.Now().Before(end); {
 			time.Sleep(100 * time.Microsecond)
 		}

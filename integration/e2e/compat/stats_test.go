@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/integration/internal/harness"
+	"github.com/vedette-ha/vedette/internal/testsupport/hang"
 )
 
 // CLIENT LIST has all of Redis 7.0's fields in the same order. Values match unless they depend on
@@ -168,7 +169,7 @@ func TestManyConnections(t *testing.T) {
 		}
 	})
 	for i := range want {
-		c, err := net.DialTimeout("tcp", p.Addr(), 10*time.Second)
+		c, err := net.DialTimeout("tcp", p.Addr(), hang.Timeout)
 		if err != nil {
 			t.Fatalf("connection %d: %v", i, err)
 		}
@@ -189,7 +190,7 @@ func TestManyConnections(t *testing.T) {
 	for i, conn := range conns {
 		if i%4 == 0 {
 			_, _ = conn.Write([]byte("c\r\n"))
-			_ = conn.SetReadDeadline(time.Now().Add(time.Minute))
+			_ = conn.SetReadDeadline(time.Now().Add(hang.Timeout))
 			var b [5]byte
 			if n, err := conn.Read(b[:]); string(b[:n]) != "$-1\r\n" {
 				t.Fatalf("connection %d: %q, %v", i, b[:n], err)

@@ -105,6 +105,7 @@ func (k *ackTracker) run(ctx context.Context) {
 			}
 		}
 		key := fmt.Sprintf("k%d:%d", k.host, i)
+		// Not a limit: the client gives up on a partitioned server, and continues.
 		doCtx, cancel := context.WithTimeout(ctx, k.timeout)
 		v, err := c.Do(doCtx, "SET", key, i)
 		cancel()
@@ -123,6 +124,7 @@ func (k *ackTracker) run(ctx context.Context) {
 
 // connect looks up the master through a sentinel and connects to it. It returns nil on failure.
 func (k *ackTracker) connect(ctx context.Context, i int) *wire.Conn {
+	// Not a limit: the client gives up on a partitioned server, and continues.
 	ctx, cancel := context.WithTimeout(ctx, 300*time.Millisecond)
 	defer cancel()
 	opt := k.x.from(k.host)

@@ -9,9 +9,9 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/vedette-ha/vedette/integration/internal/harness"
+	"github.com/vedette-ha/vedette/internal/testsupport/hang"
 )
 
 // Debian's prometheus-redis-exporter scrapes a Vedette master, replica and sentinel without errors. It
@@ -129,7 +129,7 @@ func (e exporter) scrape(of *harness.Process, options ...string) []string {
 // scrapeAs is scrape with credentials, "user:password@".
 func (e exporter) scrapeAs(login string, of *harness.Process, options ...string) []string {
 	e.T.Helper()
-	client := http.Client{Timeout: time.Minute}
+	client := http.Client{Timeout: hang.Timeout}
 	r, err := client.Get(fmt.Sprintf("http://%s/scrape?target=redis://%s%s&%s", e.Addr(), login, of.Addr(), strings.Join(options, "&")))
 	if err != nil {
 		e.T.Fatal(err)

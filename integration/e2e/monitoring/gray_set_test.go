@@ -18,6 +18,7 @@ import (
 	"github.com/vedette-ha/vedette/integration/internal/harness"
 	"github.com/vedette-ha/vedette/internal/admin"
 	wire "github.com/vedette-ha/vedette/internal/client"
+	"github.com/vedette-ha/vedette/internal/testsupport/hang"
 )
 
 // graySet is a deployment on three sandboxed hosts, each with a server and a sentinel. Host 0 has the
@@ -106,7 +107,7 @@ func (g *graySet) serveDNS(t *testing.T) {
 }
 
 func (g *graySet) dial(host, port int) (*wire.Conn, error) {
-	ctx, cancel := context.WithTimeout(g.T.Context(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(g.T.Context(), hang.Timeout)
 	defer cancel()
 	return wire.Dial(ctx, "tcp", fmt.Sprint(g.net.IPs[host], ":", port), wire.Options{Dial: g.net.Hub.Dial, Hurry: true})
 }
@@ -201,7 +202,7 @@ func (g *graySet) why(host int) string {
 		return err.Error()
 	}
 	defer c.Close()
-	ctx, cancel := context.WithTimeout(g.T.Context(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(g.T.Context(), hang.Timeout)
 	defer cancel()
 	v, err := c.Do(ctx, "SENTINEL", "WHY", harness.MasterName)
 	if err != nil {

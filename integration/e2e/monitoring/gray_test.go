@@ -114,6 +114,7 @@ func (f *grayFailure) test(t *testing.T, record func(verdict string)) {
 // judge polls the status until the cause has come first in three polls in a row, or for a minute.
 func (f *grayFailure) judge(g *graySet) (verdict, first string) {
 	want, named, degraded := regexp.MustCompile(f.want), 0, 0
+	// Not a limit: this is the observation period of a measurement.
 	for end := time.Now().Add(time.Minute); time.Now().Before(end); time.Sleep(time.Second) {
 		p := g.status()
 		if f.want == wantFailover && len(p.Masters) > 0 && p.Masters[0].Last != nil {

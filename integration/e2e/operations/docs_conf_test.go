@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/integration/internal/harness"
+	"github.com/vedette-ha/vedette/internal/testsupport/hang"
 	"github.com/vedette-ha/vedette/internal/testsupport/testca"
 )
 
@@ -77,7 +78,7 @@ func startWithConf(t *testing.T, block string) {
 		exited <- err
 	}()
 	defer func() { _ = cmd.Process.Kill(); <-exited }()
-	_ = manager.SetDeadline(time.Now().Add(time.Minute))
+	_ = manager.SetDeadline(time.Now().Add(hang.Timeout))
 	for message := make([]byte, 1024); !strings.Contains(string(message), "READY=1"); {
 		if _, _, err := manager.ReadFrom(message); err != nil {
 			t.Fatalf("a %s does not start with\n%s\n%s", role, block, &out)

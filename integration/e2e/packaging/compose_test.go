@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/integration/internal/harness"
+	"github.com/vedette-ha/vedette/internal/testsupport/hang"
 )
 
 // maxImageSize is the size limit of the container image, in bytes. See
@@ -315,7 +316,7 @@ func (d *deployment) awaitMaster(wanted func(name string) bool) (master string) 
 func (d *deployment) write(master string) {
 	d.t.Helper()
 	harness.Eventually(d.t, func() error {
-		c, err := net.DialTimeout("tcp", d.hostPort(master), 2*time.Second)
+		c, err := net.DialTimeout("tcp", d.hostPort(master), hang.Timeout)
 		if err != nil {
 			return err
 		}

@@ -10,9 +10,9 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/vedette-ha/vedette/integration/internal/harness"
+	"github.com/vedette-ha/vedette/internal/testsupport/hang"
 )
 
 // fillStrings writes strings of every encoding, with and without a TTL, to two databases.
@@ -241,7 +241,7 @@ func TestInfoPersistenceFields(t *testing.T) {
 		p.Args = append(p.Args, "--key-load-delay", "3000", "--loading-process-events-interval-bytes", "1024")
 		p.Start()
 		harness.Eventually(t, func() error {
-			conn, err := net.DialTimeout("tcp", p.Addr(), time.Second)
+			conn, err := net.DialTimeout("tcp", p.Addr(), hang.Timeout)
 			if err != nil {
 				return err
 			}

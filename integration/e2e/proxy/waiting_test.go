@@ -37,6 +37,7 @@ func TestProxyNoticesACloseBehindUnreadInput(t *testing.T) {
 		// chunk, and the proxy takes a pause between two requests for the end of the input.
 		request := "RPUSH " + key + " " + strings.Repeat("v", 1011) + "\r\n"
 		c, input := harness.Dial(t, x.Process).Conn, bytes.Repeat([]byte(request), size>>10)
+		// Not a limit: the write must block.
 		harness.Must(t, c.SetDeadline(time.Now().Add(2*time.Second)))
 		_, _ = c.Write(input) // it times out once the buffers are full
 		return c

@@ -95,6 +95,7 @@ func TestSecretsStayHidden(t *testing.T) {
 
 // drainOutput returns everything that can be read from p within 100 ms.
 func drainOutput(p *harness.Client) string {
+	// Not a limit: the deadline ends the read.
 	_ = p.Conn.(*net.TCPConn).SetReadDeadline(time.Now().Add(100 * time.Millisecond))
 	var b strings.Builder
 	_, _ = bufio.NewReader(p.Reader).WriteTo(&b)

@@ -5,11 +5,13 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/vedette-ha/vedette/internal/testsupport/hang"
 )
 
 // WaitTimeout bounds operations that take a second or two on an idle host. On a busy host they can take
 // nearly a minute.
-const WaitTimeout = 90 * time.Second
+const WaitTimeout = 2 * hang.Timeout
 
 // Eventually polls check until it returns nil, and fails the test after WaitTimeout.
 func Eventually(t *testing.T, check func() error) {
@@ -20,6 +22,7 @@ func Eventually(t *testing.T, check func() error) {
 // Within is like [Eventually] but takes a timeout.
 func Within(t *testing.T, limit time.Duration, check func() error) {
 	t.Helper()
+	// Not a limit: callers pass a multiple of the hang guard.
 	deadline := time.Now().Add(limit)
 	for {
 		err := check()

@@ -13,6 +13,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/vedette-ha/vedette/internal/testsupport/hang"
 )
 
 // Client is a raw RESP client connection that preserves the exact bytes of each reply.
@@ -25,7 +27,7 @@ type Client struct {
 // Dial connects to p until the test ends.
 func Dial(t *testing.T, p *Process) *Client {
 	t.Helper()
-	c, err := p.connect(5 * time.Second)
+	c, err := p.connect()
 	Must(t, err)
 	t.Cleanup(func() { c.Close() })
 	return NewClient(t, c)
@@ -34,7 +36,7 @@ func Dial(t *testing.T, p *Process) *Client {
 // Send writes one command.
 func (p *Client) Send(args ...string) {
 	p.T.Helper()
-	_ = p.Conn.SetWriteDeadline(time.Now().Add(time.Minute))
+	_ = p.Conn.SetWriteDeadline(time.Now().Add(hang.Timeout))
 	if _, err := p.Conn.Write(Encode(args)); err != nil {
 		p.T.Fatalf("send %q: %v", args, err)
 	}
@@ -62,7 +64,7 @@ type Reply struct {
 
 // Read reads one reply of any type.
 func (p *Client) Read() (Reply, error) {
-	_ = p.Conn.SetReadDeadline(time.Now().Add(time.Minute))
+	_ = p.Conn.SetReadDeadline(time.Now().Add(hang.Timeout))
 	return ReadReply(p.Reader)
 }
 
@@ -156,6 +158,7 @@ func NewClient(t *testing.T, c net.Conn) *Client { return &Client{t, c, bufio.Ne
 
 // Try sends one command and returns an error unless the reply starts with wantPrefix.
 func (p *Client) Try(args []string, wantPrefix string) error {
+	// Not a limit: a workload gives up on a failed server, and tries again.
 	_ = p.Conn.SetDeadline(time.Now().Add(2 * time.Second))
 	if _, err := p.Conn.Write(Encode(args)); err != nil {
 		return err
@@ -201,7 +204,7 @@ func HasUnreadInput(c *Client) bool {
 
 // TryDial connects, or returns nil. The caller closes the connection.
 func TryDial(t *testing.T, p *Process) *Client {
-	c, err := p.connect(time.Second)
+	c, err := p.connect()
 	if err != nil {
 		return nil
 	}

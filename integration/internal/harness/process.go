@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/platform/child"
+	"github.com/vedette-ha/vedette/internal/testsupport/hang"
 )
 
 // Ports is the port allocator of this process. It never overlaps with that of another package.
@@ -172,7 +173,7 @@ func (p *Process) Stop() int {
 	p.Signal(syscall.SIGTERM)
 	select {
 	case <-p.Done():
-	case <-time.After(time.Minute):
+	case <-time.After(hang.Timeout):
 		p.T.Fatalf("%s did not exit on SIGTERM:\n%s", p.Name, p.Out)
 	}
 	return p.State().ExitCode()

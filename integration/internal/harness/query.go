@@ -14,11 +14,13 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/vedette-ha/vedette/internal/testsupport/hang"
 )
 
 // Query sends one command on a new connection. It returns an error reply also as an error.
 func Query(p *Process, args ...string) (Reply, error) {
-	c, err := p.connect(2 * time.Second)
+	c, err := p.connect()
 	if err != nil {
 		return Reply{}, err
 	}
@@ -39,8 +41,8 @@ func At(addr string) *Process {
 }
 
 // connect opens a connection to p, and logs in.
-func (p *Process) connect(timeout time.Duration) (net.Conn, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), timeout)
+func (p *Process) connect() (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), hang.Timeout)
 	defer cancel()
 	dial := new(net.Dialer).DialContext
 	if p.hub != nil {
@@ -66,7 +68,7 @@ func (p *Process) connect(timeout time.Duration) (net.Conn, error) {
 
 // roundTrip sends one command and reads its reply.
 func roundTrip(c net.Conn, args []string) (Reply, error) {
-	_ = c.SetDeadline(time.Now().Add(20 * time.Second))
+	_ = c.SetDeadline(time.Now().Add(hang.Timeout))
 	if _, err := c.Write(Encode(args)); err != nil {
 		return Reply{}, err
 	}
@@ -193,7 +195,7 @@ func RedisCLI(t *testing.T, p *Process, stdin string, args ...string) string {
 
 // Fetch returns the status code and body of an HTTP GET.
 func Fetch(url string) (int, string, error) {
-	client := http.Client{Timeout: time.Minute}
+	client := http.Client{Timeout: hang.Timeout}
 	res, err := client.Get(url)
 	if err != nil {
 		return 0, "", err

@@ -5,12 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"runtime"
 	"strings"
 	"testing"
 	"testing/iotest"
 
 	"github.com/vedette-ha/vedette/internal/encoding/rdb"
+	"github.com/vedette-ha/vedette/internal/testsupport/allocs"
 )
 
 // snapshot returns a test snapshot with a variety of opcodes and encodings.
@@ -260,14 +260,12 @@ func TestLengthsAreNotTrusted(t *testing.T) {
 		"REDIS0010\x05\x01k" + half,
 		"REDIS0010\x13\x01k\x00\x00\x00\x00\x00\x00\x00\x00\x00\x01\x01g\x00\x00\x00" + half,
 	} {
-		var before, after runtime.MemStats
-		runtime.ReadMemStats(&before)
-		_, err := describe(strings.NewReader(in), rdb.ReaderOptions{})
-		runtime.ReadMemStats(&after)
+		var err error
+		grew := allocs.Bytes(func() { _, err = describe(strings.NewReader(in), rdb.ReaderOptions{}) })
 		if !errors.Is(err, io.ErrUnexpectedEOF) {
 			t.Errorf("%q: %v", in, err)
 		}
-		if grew := after.TotalAlloc - before.TotalAlloc; grew > 4<<20 {
+		if grew > 4<<20 {
 			t.Errorf("%q: %d bytes were allocated", in, grew)
 		}
 	}

@@ -27,6 +27,7 @@ func TestOwnAcceptQueueOverflows(t *testing.T) {
 	root := os.DirFS("/")
 	before := Read(root)
 	for range 200 {
+		// Not a limit: dials hang once the queue is full.
 		if nc, err := net.DialTimeout("tcp", fmt.Sprint("127.0.0.1:", addr.(*unix.SockaddrInet4).Port), 50*time.Millisecond); err == nil {
 			nc.Close()
 		}

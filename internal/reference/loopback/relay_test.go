@@ -5,6 +5,8 @@ import (
 	"net"
 	"testing"
 	"time"
+
+	"github.com/vedette-ha/vedette/internal/testsupport/hang"
 )
 
 // A partitioned relay holds data back and delivers it after Heal.
@@ -31,6 +33,7 @@ func TestRelayPartition(t *testing.T) {
 	}
 	defer c.Close()
 	expect := func(text string, timeout time.Duration) error {
+		// Not a limit: it is the hang guard unless the read must time out.
 		_ = c.SetReadDeadline(time.Now().Add(timeout))
 		got := make([]byte, len(text))
 		if _, err := io.ReadFull(c, got); err != nil {
@@ -42,7 +45,7 @@ func TestRelayPartition(t *testing.T) {
 		return nil
 	}
 	_, _ = c.Write([]byte("open"))
-	if err := expect("open", 10*time.Second); err != nil {
+	if err := expect("open", hang.Timeout); err != nil {
 		t.Fatal(err)
 	}
 	r.Partition()
@@ -51,7 +54,7 @@ func TestRelayPartition(t *testing.T) {
 		t.Error("data crossed the partition")
 	}
 	r.Heal()
-	if err := expect("shut", 10*time.Second); err != nil {
+	if err := expect("shut", hang.Timeout); err != nil {
 		t.Error(err)
 	}
 }

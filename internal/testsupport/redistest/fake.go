@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/internal/testsupport/hang"
 	"github.com/vedette-ha/vedette/internal/text/conf"
 )
 
@@ -90,13 +91,10 @@ func Ask(t testing.TB, do func(context.Context, ...any) (resp.Value, error), lin
 	return InOneLine(v)
 }
 
-// eventuallyTimeout is generous, because only a failing test waits that long.
-const eventuallyTimeout = 20 * time.Second
-
 // Eventually polls until ok returns true, and fails the test on timeout.
 func Eventually(t testing.TB, what string, ok func() bool) {
 	t.Helper()
-	for end := time.Now().Add(eventuallyTimeout); !ok(); time.Sleep(5 * time.Millisecond) {
+	for end := time.Now().Add(hang.Timeout); !ok(); time.Sleep(5 * time.Millisecond) {
 		if time.Now().After(end) {
 			t.Fatalf("timed out waiting for: %s", what)
 		}

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/platform/child"
+	"github.com/vedette-ha/vedette/internal/testsupport/hang"
 	"github.com/vedette-ha/vedette/internal/testsupport/redistest"
 )
 
@@ -22,8 +23,6 @@ const (
 	AccessKey = "test-access-key"
 	SecretKey = "test-secret-key-0123456789"
 )
-
-const startTimeout = 30 * time.Second
 
 // Endpoint is the URL of an S3 service.
 type Endpoint string
@@ -127,7 +126,7 @@ func (s *Server) Restart() {
 		_ = cmd.Process.Kill() // it may have exited already
 		<-done
 	}
-	for deadline := time.Now().Add(startTimeout); time.Now().Before(deadline); {
+	for deadline := time.Now().Add(hang.Timeout); time.Now().Before(deadline); {
 		if c, err := net.Dial("tcp", s.addr); err == nil {
 			c.Close()
 			return
@@ -139,5 +138,5 @@ func (s *Server) Restart() {
 		}
 	}
 	s.Stop()
-	s.t.Fatalf("versitygw did not listen within %v: %s", startTimeout, &output)
+	s.t.Fatalf("versitygw did not listen within %v: %s", hang.Timeout, &output)
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/internal/testsupport/growth"
+	"github.com/vedette-ha/vedette/internal/testsupport/hang"
 	"github.com/vedette-ha/vedette/internal/testsupport/redistest"
 )
 
@@ -149,7 +150,7 @@ func TestAgreesWithRedis(t *testing.T) {
 	replies := resp.NewReader(c, resp.DefaultReaderLimits())
 	do := func(args ...string) resp.Value {
 		t.Helper()
-		c.SetDeadline(time.Now().Add(time.Minute))
+		c.SetDeadline(time.Now().Add(hang.Timeout))
 		c.Write(resp.AppendCommandString(nil, args...))
 		v, err := replies.Read()
 		if err != nil || v.Err() != nil {

@@ -12,12 +12,13 @@ import (
 
 	"github.com/vedette-ha/vedette/internal/client"
 	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/internal/testsupport/hang"
 	"github.com/vedette-ha/vedette/internal/testsupport/redistest"
 	"github.com/vedette-ha/vedette/internal/text/conf"
 	"github.com/vedette-ha/vedette/server"
 )
 
-const testTimeout = 30 * time.Second
+const testTimeout = hang.Timeout
 
 func must(t testing.TB, err error) {
 	t.Helper()

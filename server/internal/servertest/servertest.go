@@ -7,12 +7,12 @@ import (
 	"net"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/rs/zerolog"
 
 	"github.com/vedette-ha/vedette/internal/client"
 	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/internal/testsupport/hang"
 	"github.com/vedette-ha/vedette/internal/testsupport/memnet"
 	"github.com/vedette-ha/vedette/internal/testsupport/redistest"
 	"github.com/vedette-ha/vedette/server"
@@ -20,7 +20,7 @@ import (
 )
 
 // Timeout limits any single command.
-const Timeout = 20 * time.Second
+const Timeout = hang.Timeout
 
 // Server is a running server and one client connection to it. It is not safe for concurrent use.
 type Server struct {

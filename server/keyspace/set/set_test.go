@@ -7,6 +7,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/vedette-ha/vedette/internal/testsupport/allocs"
 	"github.com/vedette-ha/vedette/server/keyspace"
 	"github.com/vedette-ha/vedette/server/keyspace/dict"
 )
@@ -104,7 +105,7 @@ func TestMembersAreFoundWithoutAllocation(t *testing.T) {
 		s.Add([]byte(strconv.Itoa(i)))
 	}
 	m, draws := []byte("777"), new(dict.Draws)
-	n := testing.AllocsPerRun(100, func() {
+	n := allocs.PerCall(100, func() {
 		s.Has(m)
 		s.Add(m)
 		s.Random(draws)

@@ -10,6 +10,7 @@ import (
 	"testing/iotest"
 
 	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/internal/testsupport/allocs"
 )
 
 // command encodes a space-separated command as RESP.
@@ -98,15 +99,15 @@ func TestReaderRejectsCorruptInput(t *testing.T) {
 
 // A huge declared length does not cause large allocations.
 func TestReaderDoesNotTrustLengths(t *testing.T) {
-	got := testing.AllocsPerRun(1, func() {
+	got := allocs.Bytes(func() {
 		_, err := read(strings.NewReader("*2000000000\r\n$3\r\nSET\r\n$99999999999\r\nx"))
 		var e *Error
 		if !errors.As(err, &e) || !e.CutOff {
 			t.Error(err)
 		}
 	})
-	if got > 100 {
-		t.Errorf("%v allocations", got)
+	if got > 4<<20 {
+		t.Errorf("%d bytes allocated", got)
 	}
 }
 
