@@ -80,6 +80,9 @@ type Options struct {
 	// Trusts reports whether a replica's ACKs prove that it has the data. If nil, all replicas are
 	// trusted.
 	Trusts func(*Replica) bool
+	// Frozen reports whether the offset must stay as it is, because a replica that has reached it is about to
+	// be promoted. No PING or GETACK is appended meanwhile. It may be nil.
+	Frozen func() bool
 	// Version is sent to a master in REPLCONF version, unless it is "".
 	Version string
 	// AOFOffset returns the replication offset up to which the AOF is fsynced, or false if there is no

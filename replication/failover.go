@@ -129,7 +129,7 @@ func (n *Node) Failover(args [][]byte, now time.Time) error {
 	n.emit(PauseWrites{})
 	// With writes paused, only this GETACK is appended to the stream, so a replica that acknowledges
 	// everything before it has all the data. See payloadEnd.
-	n.RequestAcks()
+	n.stream.appendControl(getAckFrame)
 	return nil
 }
 

@@ -55,7 +55,9 @@ func (n *Node) RenewLease(now time.Time) bool {
 	if l.markerEnd != 0 && now.Sub(l.requestedAt) < leaseDuration || now.Sub(l.requestedAt) < leaseRenewInterval {
 		return false
 	}
-	n.stream.appendControl(leaseFrame)
+	if !n.appendControl(leaseFrame) {
+		return false
+	}
 	l.requestedAt, l.markerEnd = now, n.stream.Offset()
 	return true
 }

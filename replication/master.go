@@ -288,11 +288,19 @@ func (n *Node) countOnline(good func(*Replica) bool) (c int) {
 }
 
 // RequestAcks sends REPLCONF GETACK to all replicas. Call it at most once per event-loop iteration,
-// regardless of how many clients issued WAIT.
+// regardless of how many clients issued WAIT. While the offset is frozen, the request is deferred.
 func (n *Node) RequestAcks() {
-	if n.IsMaster() && len(n.replicas) > 0 {
-		n.stream.appendControl(getAckFrame)
+	wanted := n.IsMaster() && len(n.replicas) > 0
+	n.acksDeferred = wanted && !n.appendControl(getAckFrame)
+}
+
+// appendControl appends a PING or GETACK, unless the offset is frozen, and reports whether it did.
+func (n *Node) appendControl(frame string) bool {
+	if n.opt.Frozen != nil && n.opt.Frozen() {
+		return false
 	}
+	n.stream.appendControl(frame)
+	return true
 }
 
 // replicasCron runs the master's periodic tasks, once per second.
@@ -320,15 +328,13 @@ func (n *Node) ping(now time.Time) {
 	}
 	due := now.Sub(n.lastPing) >= n.conf.PingPeriod ||
 		n.conf.PingFirst && n.stream.Offset() == 0 && n.AckedBy(0) > 0
-	if !due || !n.mayAppendControl(now) {
-		return
+	if due && n.mayAppendPeriodic(now) && n.appendControl(pingFrame) {
+		n.lastPing = now
 	}
-	n.lastPing = now
-	n.stream.Ping()
 }
 
-// mayAppendControl reports whether this server may add a command that changes no data to its stream.
-func (n *Node) mayAppendControl(now time.Time) bool {
+// mayAppendPeriodic reports whether this server may add a PING or GETACK that no reply waits for.
+func (n *Node) mayAppendPeriodic(now time.Time) bool {
 	return n.IsMaster() && n.failover.state == NoFailover && !now.Before(n.noPingUntil) && !n.Gated()
 }
 

@@ -35,6 +35,7 @@ type Node struct {
 
 	lastCron, lastPing time.Time
 	noPingUntil        time.Time // PINGs to replicas are suppressed until then; see Hush
+	acksDeferred       bool      // RequestAcks was called while the offset was frozen
 	actions            []Action
 }
 
@@ -134,6 +135,9 @@ func (n *Node) KeepAlive(now time.Time) (ack []byte) {
 // Turn must be called once per event-loop iteration, after handling events and before writing to
 // replicas. It is cheap when idle.
 func (n *Node) Turn(now time.Time) {
+	if n.acksDeferred {
+		n.RequestAcks()
+	}
 	n.trackLargeCommands(now)
 	n.controlFlow(now)
 	if len(n.consumers) > 0 {

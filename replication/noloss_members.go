@@ -54,7 +54,11 @@ func (n *Node) reachedByAll(offset func(*Replica) Offset) Offset {
 func (n *Node) renewAcks(r *Replica) {
 	if m := n.noLoss.member(r.copyID); m != nil {
 		n.RequestAcks()
-		n.noLoss.barrier, m.barrier = n.stream.Offset(), n.stream.Offset()
+		barrier := n.stream.Offset()
+		if n.acksDeferred {
+			barrier++
+		}
+		n.noLoss.barrier, m.barrier = barrier, barrier
 	}
 }
 

@@ -62,7 +62,8 @@ func (n *Node) announceConfirmed(now time.Time) {
 	due := func(r *Replica) bool {
 		return r.state == Online && r.copyID != "" && (r.toldConfirmed == 0 && confirmed > 0 || confirmed-r.toldConfirmed >= minAnnouncedBytes)
 	}
-	if !slices.ContainsFunc(n.replicas, due) || !n.mayAppendControl(now) {
+	if !slices.ContainsFunc(n.replicas, due) || !n.mayAppendPeriodic(now) ||
+		!n.appendControl(string(resp.AppendCommandString(nil, "REPLCONF", "GETACK", confirmedPrefix+strconv.FormatInt(int64(confirmed), 10)))) {
 		return
 	}
 	for _, r := range n.replicas {
@@ -70,7 +71,6 @@ func (n *Node) announceConfirmed(now time.Time) {
 			r.toldConfirmed = confirmed
 		}
 	}
-	n.stream.appendControl(string(resp.AppendCommandString(nil, "REPLCONF", "GETACK", confirmedPrefix+strconv.FormatInt(int64(confirmed), 10))))
 }
 
 // AckRequested handles the argument of a REPLCONF GETACK from this server's master.

@@ -68,8 +68,8 @@ func pinnedCommands() []string {
 		"PUBLISH __sentinel__:hello x", "DATASET IMPORT", "PING " + proxymsg.ProbeRequest}
 }
 
-// The replies in every pair of conditions are those of release 0.2.0, except for the cells that
-// docs/reference/admission.md lists. They pin which error takes precedence.
+// The replies in every pair of conditions are those of release 0.2.0, except that a probe names the error that
+// a write would get when memory is full. They pin which error takes precedence.
 func TestAdmissionIsPinned(t *testing.T) {
 	var text strings.Builder
 	fmt.Fprintf(&text, "commands: %s | readiness\n", strings.Join(pinnedCommands(), " | "))

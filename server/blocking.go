@@ -134,7 +134,7 @@ func (c *session) runPostponed(b *blocked) {
 	c.endBlock()
 	cmd, err := s.find(c, b.args)
 	if err == nil {
-		err = s.checkCommand(c, cmd, b.args)
+		err = c.admit(cmd, b.args, true)
 	}
 	if c.runOnce(cmd, b.args, err); c.blocked == nil {
 		c.resume()
@@ -196,7 +196,7 @@ func (s *Server) failWaits() {
 // keyWaiter adapts a session to blocking.KeyClient.
 type keyWaiter struct{ c *session }
 
-func (w keyWaiter) Paused() bool { return w.c.srv.pausedFor(w.c, w.c.blocked.cmd) }
+func (w keyWaiter) Paused() bool { return w.c.isPaused(w.c.blocked.cmd) }
 
 func (w keyWaiter) Retry(args [][]byte) {
 	c := w.c
@@ -220,7 +220,7 @@ func (c *session) retryBlocked() {
 	c.blocked = nil
 	s.blockedCount--
 	c.retrying = b
-	c.runOnce(b.cmd, b.args, s.checkCommand(c, b.cmd, b.args))
+	c.runOnce(b.cmd, b.args, c.admit(b.cmd, b.args, true))
 	c.retrying = nil
 	if c.blocked == b {
 		return
@@ -260,4 +260,34 @@ func (c ackWaiter) Unblock(reply func() error)  { c.completeWait(reply) }
 
 func (c ackWaiter) Block(timeout time.Duration, ended, timedOut func()) {
 	c.blockFor(&blocked{kind: blockedAcks, onCancel: ended, timedOut: timedOut}, timeout)
+}
+
+// postponed holds the sessions whose next command has not been admitted yet.
+type postponed struct {
+	byPause sessionSet
+	bySlot  sessionSet // the ownership of the command's slot is being transferred
+}
+
+// postpone leaves the current command in the input buffer until unblockAll is called for waiting.
+func (c *session) postpone(waiting *sessionSet) {
+	c.block(&blocked{kind: blockedPaused, onCancel: func() { waiting.Delete(c) }})
+	waiting.Set(c, struct{}{})
+}
+
+// unblockAll resumes postponed sessions. Commands that must still wait are postponed again.
+func unblockAll(waiting *sessionSet) {
+	all := *waiting
+	*waiting = sessionSet{}
+	for c := range all.All() {
+		c.unblock()
+	}
+}
+
+// pauseEnded retries what a pause has postponed.
+func (s *Server) pauseEnded() {
+	if !s.paused.Any() {
+		s.demotion.holding, s.demotion.grace = false, false
+	}
+	unblockAll(&s.postponed.byPause)
+	s.keyWaits.Serve()
 }

@@ -30,8 +30,8 @@ func (s *Server) clientCommands() []command.Row {
 		{Name: "CLIENT NO-TOUCH", Run: func(ctx *command.Ctx) error {
 			return frontend.OnOff(&sessionOf(ctx).ctx.NoTouch, ctx.Out, ctx.Args[2])
 		}},
-		{Name: "CLIENT PAUSE", Run: s.cmdClientPause},
-		{Name: "CLIENT UNPAUSE", Run: s.cmdClientUnpause},
+		{Name: "CLIENT PAUSE", Run: func(ctx *command.Ctx) error { return s.paused.ClientPause(ctx, sessionOf(ctx).sentinel) }},
+		{Name: "CLIENT UNPAUSE", Run: s.paused.ClientUnpause},
 		{Name: "CLIENT UNBLOCK", Run: s.cmdClientUnblock},
 		{Name: "CLIENT TRACKING", Run: s.cmdClientTracking},
 		{Name: "CLIENT CACHING", Run: func(ctx *command.Ctx) error {

@@ -167,13 +167,6 @@ func (s *Server) redirectWaiting() {
 	})
 }
 
-// waitForSlot postpones the current command until the ownership transfer of its slot completes.
-func (c *session) waitForSlot() {
-	waiting := &c.srv.paused.forSlots
-	c.block(&blocked{kind: blockedPaused, onCancel: func() { waiting.Delete(c) }})
-	waiting.Set(c, struct{}{})
-}
-
 // isMigrationSource reports whether the session carries an incoming slot migration.
 func (c *session) isMigrationSource() bool { return c.cluster.Receives != nil }
 

@@ -8,10 +8,11 @@ import (
 	"strings"
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/internal/tlsconfig"
 	"github.com/vedette-ha/vedette/replication"
 	"github.com/vedette-ha/vedette/server/command"
+	"github.com/vedette-ha/vedette/server/internal/admission"
+	"github.com/vedette-ha/vedette/server/internal/pauses"
 	"github.com/vedette-ha/vedette/server/keyspace"
 	"github.com/vedette-ha/vedette/server/node"
 	"github.com/vedette-ha/vedette/server/persist"
@@ -52,7 +53,7 @@ func (h nodeHost) DeleteAll() { h.s.deleteAll(true) }
 
 func (h nodeHost) Snapshot(slots []int, w io.Writer) (ended <-chan error, cancel func(), err error) {
 	s := h.s
-	if s.snap.saving() || s.loads.Active() || s.restores.Running() {
+	if s.snap.saving() || !s.allows(admission.Snapshot) {
 		return nil, nil, keyspace.ErrSnapshotOpen
 	}
 	j, err := s.beginSnapshot(replication.Slots)
@@ -70,15 +71,15 @@ func (h nodeHost) Snapshot(slots []int, w io.Writer) (ended <-chan error, cancel
 	}, nil
 }
 
-func (h nodeHost) Paused() bool { return h.s.paused.kind(h.s.loop.TurnWall) != frontend.PauseNone }
+func (h nodeHost) Paused() bool { return !h.s.allows(admission.SlotMove) }
 
 func (h nodeHost) PauseWrites(until time.Time) {
-	h.s.setPause(&h.s.paused.failover, frontend.Pause{Kind: frontend.PauseWrite, Until: until.UnixMilli()})
+	h.s.paused.WritesUntil(pauses.Failover, until.UnixMilli())
 }
 
-func (h nodeHost) ResumeWrites() { h.s.unpause(&h.s.paused.failover) }
+func (h nodeHost) ResumeWrites() { h.s.paused.End(pauses.Failover) }
 
-func (h nodeHost) Released() { unblockAll(&h.s.paused.forSlots) }
+func (h nodeHost) Released() { unblockAll(&h.s.postponed.bySlot) }
 
 func (h nodeHost) Publish(channel, message []byte, sharded bool) {
 	if sharded {

@@ -4,8 +4,8 @@ import (
 	"runtime"
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/server/command"
+	"github.com/vedette-ha/vedette/server/internal/admission"
 	"github.com/vedette-ha/vedette/server/internal/traffic"
 	"github.com/vedette-ha/vedette/server/keyspace"
 )
@@ -121,7 +121,7 @@ func (s *Server) closeIfIdle(c *session) bool {
 
 // expireCycle runs active expiration, if the server's role and state allow it.
 func (s *Server) expireCycle() {
-	if s.activeExpire && len(s.localExpires) > 0 && !s.loads.Active() && s.paused.kind(s.loop.TurnWall) == frontend.PauseNone {
+	if s.activeExpire && len(s.localExpires) > 0 && s.allows(admission.LocalExpiry) {
 		s.expireLocal(s.loop.Within(maintenanceBudget))
 	}
 	if !s.activeExpire || s.space.ExpirePolicy() != keyspace.ExpireDelete || s.proxies.Resubscribing() {

@@ -13,7 +13,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/text/conf"
 	"github.com/vedette-ha/vedette/server/command"
 	"github.com/vedette-ha/vedette/server/debugging"
-	"github.com/vedette-ha/vedette/server/internal/restore"
+	"github.com/vedette-ha/vedette/server/internal/admission"
 	"github.com/vedette-ha/vedette/server/loader"
 	"github.com/vedette-ha/vedette/server/replies"
 )
@@ -34,7 +34,7 @@ func (s *Server) debugCommands() []command.Row {
 // DEBUG subcommand [argument ...]
 func (s *Server) cmdDebug(ctx *command.Ctx) error {
 	if s.restores.Running() { // several subcommands replace the dataset or its replication ID
-		return restore.ErrRestoring
+		return admission.ErrRestoring
 	}
 	for _, r := range slices.Concat(s.debugCommands(), debugging.Commands(s.cfg, &s.log), s.node.DebugCommands(), s.debugSwitches(), s.crashCommands()) {
 		if resp.Is(ctx.Args[1], r.Name) {

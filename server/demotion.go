@@ -1,14 +1,13 @@
 package server
 
 import (
-	"errors"
 	"strconv"
 	"strings"
 
-	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/replication"
 	"github.com/vedette-ha/vedette/server/command"
+	"github.com/vedette-ha/vedette/server/internal/pauses"
 )
 
 // demotion sends clients to the new master after a planned failover, outside cluster mode.
@@ -28,12 +27,6 @@ type demotion struct {
 // master. Without this grace period, the sentinels would send disconnected writers back here.
 const sentinelGraceMs = 2000
 
-// Internal results of checkFormerMaster. They are never sent to clients.
-var (
-	errHoldWrite   = errors.New("held until the failover ends")
-	errStaleWriter = errors.New("writer of a former master")
-)
-
 // checkFormerMaster returns an error if a command sent to this replica must be postponed or sent to the
 // master.
 func (s *Server) checkFormerMaster(c *session, cmd *command.Command) error {
@@ -50,11 +43,11 @@ func (s *Server) checkFormerMaster(c *session, cmd *command.Command) error {
 	redirects := c.attrs.Redirect && (writes || stale || flags&command.ReadOnly != 0 && !c.cluster.ReadsReplica)
 	switch {
 	case redirects && s.repl.FailoverState() != replication.NoFailover:
-		return errHoldWrite // the failover target may still be a replica and redirect back here
+		return errPostponed // the failover target may still be a replica and redirect back here
 	case redirects:
 		return s.errRedirect()
 	case stale && s.demotion.holding:
-		return errHoldWrite
+		return errPostponed
 	case stale:
 		return errStaleWriter
 	}
@@ -80,7 +73,7 @@ func (c *session) dropStaleWriter() {
 // updateDemotion updates the demotion state after a role change.
 func (s *Server) updateDemotion(master bool) {
 	d := &s.demotion
-	d.holding = !master && s.paused.kind(s.loop.TurnWall) != frontend.PauseNone && s.paused.gate.Kind == frontend.PauseNone
+	d.holding = !master && s.paused.Any() && !s.paused.Has(pauses.Gate)
 	failover := !master && s.repl.FailoverState() != replication.NoFailover
 	s.eachSession(func(c *session) {
 		paused := c.isBlocked() && c.blocked.kind == blockedPaused
@@ -94,23 +87,23 @@ func (s *Server) updateDemotion(master bool) {
 // failoverEnded releases the clients that FAILOVER has held, whether it succeeded or not.
 func (s *Server) failoverEnded() {
 	d := &s.demotion
-	s.paused.failover = frontend.Pause{}
+	s.paused.Clear(pauses.Failover)
 	if s.isReplica() {
 		s.failWaits()
 		if d.grace = d.bySentinel; d.grace {
-			s.setPause(&s.paused.failover, frontend.Pause{Kind: frontend.PauseWrite, Until: s.loop.TurnWall + sentinelGraceMs})
+			s.paused.WritesUntil(pauses.Failover, s.loop.TurnWall+sentinelGraceMs)
 		}
 	}
 	d.requester, d.bySentinel = 0, false
-	s.endPauses()
+	s.paused.Retry()
 }
 
 // endGrace ends the post-failover grace period, if it is active.
 func (s *Server) endGrace() {
 	if s.demotion.grace {
 		s.demotion.grace = false
-		s.paused.failover = frontend.Pause{}
+		s.paused.Clear(pauses.Failover)
 		// Resume clients from a timer, so that the sentinel's transaction completes first.
-		s.loop.After(0, s.endPauses)
+		s.loop.After(0, s.paused.Retry)
 	}
 }

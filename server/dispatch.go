@@ -10,7 +10,6 @@ import (
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/command"
 	"github.com/vedette-ha/vedette/server/internal/beats"
-	"github.com/vedette-ha/vedette/server/internal/restore"
 	"github.com/vedette-ha/vedette/server/keyspace"
 	"github.com/vedette-ha/vedette/server/node"
 	"github.com/vedette-ha/vedette/server/slow"
@@ -40,12 +39,13 @@ func (c *session) run(args [][]byte) {
 		if cmd.Script {
 			c.scriptFlags = s.code.Flags(cmd, args)
 		}
-		err = s.checkCommand(c, cmd, args)
+		err = c.admit(cmd, args, false)
 	}
-	if c == s.master && s.haltsStream(cmd, args, err) {
+	if c == s.master && err != errPostponed && s.haltsStream(cmd, args, err) {
 		return
 	}
-	if err == nil && c.throttles(cmd) {
+	if err == errThrottled {
+		c.awaitTurn()
 		return
 	}
 	c.runOnce(cmd, args, err)
@@ -61,10 +61,10 @@ func (c *session) runOnce(cmd *command.Command, args [][]byte, err error) {
 	mark, from := c.startReply(), c.outputPosition()
 	switch {
 	case err == node.ErrHeld:
-		c.waitForSlot()
+		c.postpone(&s.postponed.bySlot)
 		return
-	case err == errHoldWrite:
-		c.awaitUnpause()
+	case err == errPostponed:
+		c.postpone(&s.postponed.byPause)
 		return
 	case err == errStaleWriter:
 		c.dropStaleWriter()
@@ -77,9 +77,6 @@ func (c *session) runOnce(cmd *command.Command, args [][]byte, err error) {
 		if cmd == nil && resp.Is(args[0], "CLIENT") { // libraries try new subcommands when they connect
 			c.noteIndependentReply(from, 0)
 		}
-	case s.pausedFor(c, cmd) && !s.exemptFromPause(c, cmd, args):
-		c.awaitUnpause()
-		return
 	case cmd.Has(command.NoAuth) && c.throttleAuth(cmd, args):
 		return
 	case c.multi != nil && !runsInMulti(cmd):
@@ -198,163 +195,6 @@ func (c *session) lookup(name []byte) *command.Command {
 	}
 	return cmd
 }
-
-// effectiveFlags returns the flags of cmd. For EXEC they include the flags of the queued commands; for
-// scripts they depend on the script.
-func (c *session) effectiveFlags(cmd *command.Command) command.Flags {
-	if cmd.Name == "EXEC" && c.multi != nil {
-		return cmd.Flags | c.multi.flags
-	}
-	if cmd.Script {
-		return c.scriptFlags
-	}
-	return cmd.Flags
-}
-
-// missingFlags returns the flags that cmd lacks. For EXEC, they include those that any queued command
-// lacks.
-func (c *session) missingFlags(cmd *command.Command) command.Flags {
-	if cmd.Name == "EXEC" && c.multi != nil {
-		return ^cmd.Flags | c.multi.lacks
-	}
-	return ^c.effectiveFlags(cmd)
-}
-
-// restrictedFlags are the command flags that rule out the fast path in checkCommand.
-const restrictedFlags = command.Write | command.MayReplicate | command.NoMulti
-
-// checkCommand returns an error if the command may not run now. The checks are in the same order as in
-// Redis, because clients depend on which error takes precedence.
-func (s *Server) checkCommand(c *session, cmd *command.Command, args [][]byte) error {
-	if cmd.Has(command.Protected) && c.class != classMaster && !c.importsCustomValue(cmd) {
-		if err := s.checkProtected(c, cmd); err != nil {
-			return err
-		}
-	}
-	if !c.authenticated && !cmd.Has(command.NoAuth) && !c.authSatisfied() {
-		s.stats.refusedFrom = c.source()
-		return resp.ErrNoAuth
-	}
-	if c.limited() {
-		if err := c.checkACL(cmd, args); err != nil {
-			return err
-		}
-	}
-	if s.cluster != nil && !s.cluster.Serves(cmd, args) {
-		if err := s.redirect(c, cmd, args); err != nil {
-			return err
-		}
-	}
-	if c.attrs.Redirect || c.staleWriter || s.demotion.holding {
-		if err := s.checkFormerMaster(c, cmd); err != nil {
-			return err
-		}
-	}
-	flags := c.effectiveFlags(cmd)
-	if s.cfg.MaxMemory > 0 && !(c.multi != nil && cmd.Has(command.NoMulti)) {
-		if err := s.checkMemory(c, cmd, flags); err != nil {
-			return err
-		}
-	}
-	if flags&restrictedFlags == 0 && s.unrestricted() && !c.subscribedOnly() && !c.receiveOnly() {
-		return nil
-	}
-	if c.class == classMaster {
-		return nil
-	}
-	if s.noLoss.rejecting && c.accessesKeys(cmd) {
-		return s.noLoss.rejectionError(c, flags)
-	}
-	if c.multi != nil && cmd.Has(command.NoMulti) {
-		return resp.Errorf("ERR Command not allowed inside a transaction")
-	}
-	if s.gate.refuses && flags&(command.Write|command.MayReplicate) != 0 && !s.exemptFromPause(c, cmd, args) {
-		return errGated
-	}
-	if err := s.checkWrite(flags); err != nil {
-		return err
-	}
-	if s.save.rejectsWrites() && cmd.Name == "PING" && !s.isReplica() {
-		return s.save.writeErr // fail PING so that health checks see the problem
-	}
-	if c.subscribedOnly() && !cmd.RunsSubscribed() {
-		return resp.Errorf("ERR Can't execute '%s': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context", cmd.Full)
-	}
-	if err := s.checkServerState(c.missingFlags(cmd)); err != nil {
-		return err
-	}
-	if s.restores.Running() {
-		if err := c.checkDuringRestore(cmd); err != nil {
-			return err
-		}
-	}
-	if c.receiveOnly() && flags&(command.Write|command.ReadOnly|command.MayReplicate) != 0 {
-		return resp.Errorf("ERR Replica can't interact with the keyspace")
-	}
-	return nil
-}
-
-// checkWrite returns an error if flags describe a write and the server is not accepting writes.
-func (s *Server) checkWrite(flags command.Flags) error {
-	if flags&(command.Write|command.MayReplicate) == 0 {
-		return nil
-	}
-	if !s.isReplica() {
-		if s.restores.Importing() && flags&command.Write != 0 {
-			return restore.ErrImporting
-		}
-		if s.save.rejectsWrites() && flags&command.Write != 0 {
-			return s.save.writeErr
-		}
-		if flags&command.Write != 0 && !s.enoughReplicas() {
-			return resp.ErrNoReplicas
-		}
-		return nil
-	}
-	if (s.cfg.ReplicaReadOnly || s.repl.Keeping()) && flags&command.Write != 0 {
-		return resp.ErrReadOnly
-	}
-	return nil
-}
-
-// checkServerState returns -MASTERDOWN, -LOADING or -BUSY if the server is in that state and the
-// command lacks the flag that exempts it.
-func (s *Server) checkServerState(lacks command.Flags) error {
-	if s.masterDownAndStrict() && lacks&command.Stale != 0 {
-		return resp.ErrMasterDown
-	}
-	if s.loads.Refuses(lacks) {
-		return resp.ErrLoading
-	}
-	if s.scripts.busy.on && lacks&command.AllowBusy != 0 {
-		return s.errBusy()
-	}
-	return nil
-}
-
-// checkProtected enforces enable-debug-command and enable-module-command.
-func (s *Server) checkProtected(c *session, cmd *command.Command) error {
-	allowed, name := s.cfg.EnableDebugCommand, "DEBUG"
-	if cmd.Parent != nil && cmd.Parent.Name == "MODULE" || cmd.Name == "MODULE" {
-		allowed, name = s.cfg.EnableModuleCommand, "MODULE"
-	}
-	if allowed.Allowed(c.isLocal()) {
-		return nil
-	}
-	return resp.Errorf("ERR %s command not allowed. If the enable-%s-command option is set to \"local\", you can run it from a local connection, otherwise you need to set this option in the configuration file, and then restart the server.", name, strings.ToLower(name))
-}
-
-// unrestricted reports whether the server is in its normal state, in which no reads are rejected.
-func (s *Server) unrestricted() bool {
-	return !s.loads.Active() && !s.restores.Running() && !s.noLoss.rejecting && !s.scripts.busy.on && !s.save.rejectsWrites() && (s.cfg.ReplicaServeStale || !s.masterDownAndStrict())
-}
-
-// subscribedOnly reports whether the session is in RESP2 subscriber mode, which allows only a few
-// commands.
-func (c *session) subscribedOnly() bool { return !c.out.RESP3 && c.subs.Count() > 0 }
-
-// receiveOnly reports whether the session is a replica or a MONITOR client. Neither may access keys.
-func (c *session) receiveOnly() bool { return c.monitor || c.class == classReplica }
 
 // runsInMulti reports whether cmd runs immediately inside MULTI instead of being queued.
 func runsInMulti(cmd *command.Command) bool {

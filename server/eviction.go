@@ -4,10 +4,9 @@ import (
 	"math"
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/frontend"
-	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/command"
 	"github.com/vedette-ha/vedette/server/config"
+	"github.com/vedette-ha/vedette/server/internal/admission"
 	"github.com/vedette-ha/vedette/server/keyspace"
 	"github.com/vedette-ha/vedette/server/memory"
 )
@@ -46,33 +45,13 @@ var evictionOrders = [...]keyspace.Eviction{
 	config.AllKeysRandom:  {By: keyspace.EvictAnything},
 }
 
-// checkMemory evicts keys if maxmemory is exceeded. If that fails, it returns -OOM for denyoom
-// commands.
-func (s *Server) checkMemory(c *session, _ *command.Command, flags command.Flags) error {
-	s.evicting.failed = s.performEvictions() == evictFailed
-	if !s.evicting.failed || c.class == classMaster {
-		return nil
-	}
-	if flags&command.DenyOOM != 0 {
-		return resp.ErrOOM
-	}
-	return nil
-}
-
-// mayEvict reports whether the server's role and state allow eviction.
-func (s *Server) mayEvict() bool {
-	return s.cfg.MaxMemory > 0 && !s.loads.Active() && !s.restores.Importing() &&
-		!(s.isReplica() && (s.cfg.ReplicaIgnoreMaxMemory || s.repl.Keeping())) &&
-		s.paused.kind(s.nowMS()) == frontend.PauseNone
-}
-
 // performEvictions evicts keys until memory is below the limit or the time budget is spent.
 func (s *Server) performEvictions() evictResult {
-	if !s.mayEvict() {
+	if s.cfg.MaxMemory == 0 || s.memoryOver() <= 0 {
+		s.trackOverLimit(evictOK)
 		return evictOK
 	}
-	if s.memoryOver() <= 0 {
-		s.trackOverLimit(evictOK)
+	if !s.allows(admission.Eviction) {
 		return evictOK
 	}
 	r, excess := evictFailed, s.excess(false)

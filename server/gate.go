@@ -3,8 +3,7 @@ package server
 import (
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/frontend"
-	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/server/internal/pauses"
 	"github.com/vedette-ha/vedette/server/loop"
 )
 
@@ -24,9 +23,6 @@ const DefaultStartupGrace = 200 * time.Millisecond
 // gateWriteTimeout is how long writes wait for a restarted master's role to be confirmed before they
 // are refused.
 const gateWriteTimeout = time.Second
-
-// errGated uses the LOADING prefix, which clients expect after a restart and treat as retryable.
-var errGated = resp.NewError("LOADING This master has restarted and is waiting for its role to be confirmed")
 
 // closeGateAtStart closes the startup gate, if required, which blocks writes until this master's role
 // is confirmed. It runs once the dataset is loaded.
@@ -56,12 +52,12 @@ func (s *Server) gateChanged() {
 	s.loop.Cancel(s.gate.timer)
 	s.gate.refuses, s.gate.timer = false, nil
 	if !s.repl.Gated() {
-		s.unpause(&s.paused.gate)
+		s.paused.End(pauses.Gate)
 		return
 	}
-	s.setPause(&s.paused.gate, frontend.Pause{Kind: frontend.PauseWrite, Until: s.loop.TurnWall + failoverPauseMs})
+	s.paused.Writes(pauses.Gate)
 	s.gate.timer = s.loop.After(gateWriteTimeout, func() {
 		s.gate.refuses, s.gate.timer = true, nil
-		s.endPauses() // paused commands now fail with errGated
+		s.paused.Retry() // paused commands now fail
 	})
 }

@@ -81,9 +81,9 @@ func (s *Server) expectsSuccessor() bool {
 		// In no-loss mode, the new master's writes wait for a member that has yet to connect, but not for one
 		// that disconnects.
 		return s.repl.Keeping() && s.repl.LinkState() < replication.LinkTransfer && now < h.giveUpAt
-	case !s.isReplica() && len(s.repl.Replicas()) == 0 && s.paused.kind(s.loop.TurnWall) == frontend.PauseNone:
+	case !s.isReplica() && len(s.repl.Replicas()) == 0 && !s.paused.Any():
 		return false
-	case !s.isReplica() && len(s.repl.Replicas()) > 0 && s.paused.kind(s.loop.TurnWall) != frontend.PauseNone:
+	case !s.isReplica() && len(s.repl.Replicas()) > 0 && s.paused.Any():
 		// Extend the deadline while the target replica catches up.
 		h.giveUpAt = now + handoverTimeout
 	}

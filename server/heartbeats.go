@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/acl"
-	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/internal/info"
+	"github.com/vedette-ha/vedette/server/internal/admission"
 	"github.com/vedette-ha/vedette/server/internal/beats"
 )
 
@@ -43,7 +43,7 @@ func (s *Server) publishVitals(now time.Duration) {
 		waits = beats.Waits{Since: oldest.Since(), Disk: s.aof.Safe().Before(oldest.Await().Place), Replica: s.noLoss.awaitsReplicas(oldest.Await())}
 	}
 	state := beats.State{Replica: s.isReplica(), Loading: s.loads.Active(), WriteFault: s.writeFault(), Protected: s.protected(),
-		Silent: s.paused.client.Now(s.loop.TurnWall) == frontend.PauseSilent}
+		Silent: s.paused.Conditions().Has(admission.PauseSilent)}
 	s.heartbeats.vitals.EndIteration(now, state, int64(s.repl.Stream().Offset()), waits)
 }
 

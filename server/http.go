@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net"
@@ -9,10 +10,10 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/web"
-	"github.com/vedette-ha/vedette/replication"
 	"github.com/vedette-ha/vedette/server/board"
 	"github.com/vedette-ha/vedette/server/command"
 	"github.com/vedette-ha/vedette/server/internal/startup"
+	"github.com/vedette-ha/vedette/server/internal/admission"
 	"github.com/vedette-ha/vedette/server/loop"
 	"github.com/vedette-ha/vedette/server/metrics"
 )
@@ -56,9 +57,9 @@ func (s *Server) httpHandler() http.Handler {
 		return err
 	}))
 	mux.HandleFunc("GET /{$}", s.clusterDashboard())
-	mux.HandleFunc("GET /healthz", s.probe(func() string { return "" }))
-	mux.HandleFunc("GET /readyz", s.probe(s.notReadyReason))
-	mux.HandleFunc("GET /primary", s.probe(s.notPrimaryReason))
+	mux.HandleFunc("GET /healthz", s.probe(func() error { return nil }))
+	mux.HandleFunc("GET /readyz", s.probe(func() error { return s.refusal(admission.Readiness) }))
+	mux.HandleFunc("GET /primary", s.probe(func() error { return s.refusal(admission.Primary) }))
 	return mux
 }
 
@@ -115,52 +116,17 @@ var errUnresponsive = errors.New("the server is not responding")
 
 // probe returns a handler that runs check on the event loop and responds with 200, or with 503 and the
 // reason.
-func (s *Server) probe(check func() string) http.HandlerFunc {
+func (s *Server) probe(check func() error) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		ctx, cancel := context.WithTimeoutCause(r.Context(), probeTimeout, errUnresponsive)
 		defer cancel()
-		reason, err := loop.Ask(ctx, &s.loop, check)
-		if err != nil {
-			reason = err.Error()
-		}
-		if reason != "" {
-			web.WriteText(w, http.StatusServiceUnavailable, reason)
+		refusal, err := loop.Ask(ctx, &s.loop, check)
+		if err = cmp.Or(err, refusal); err != nil {
+			web.WriteText(w, http.StatusServiceUnavailable, err.Error())
 			return
 		}
 		web.WriteText(w, http.StatusOK, "ok")
 	}
-}
-
-// notReadyReason returns the reason the server cannot serve data, or "" if it is ready.
-func (s *Server) notReadyReason() string {
-	switch {
-	case s.loads.Active():
-		return "loading the data set"
-	case s.scripts.busy.on:
-		return "busy running a script"
-	case s.masterDownAndStrict() && s.repl.LinkState() != replication.LinkTransfer:
-		return "no link to the master (replica-serve-stale-data no)"
-	}
-	reason := s.repl.NotReady()
-	if reason == "" && s.indexes.Recovering() {
-		return "rebuilding search indexes"
-	}
-	return reason
-}
-
-// notPrimaryReason returns the reason why the server is not a working master, or "" if it is one.
-func (s *Server) notPrimaryReason() string {
-	switch {
-	case s.isReplica():
-		return "the server is a replica"
-	case s.loads.Active():
-		return "the server is loading its dataset"
-	case s.repl.Gated():
-		return "the server is waiting for the sentinels to confirm it as master"
-	case s.noLoss.rejecting:
-		return "the master cannot confirm commands with enough in-sync replicas (no-loss mode)"
-	}
-	return ""
 }
 
 // latencyBounds are the bucket bounds of the per-family latency histograms, in microseconds. They are

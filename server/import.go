@@ -4,22 +4,12 @@ import (
 	"errors"
 	"strings"
 
-	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/command"
+	"github.com/vedette-ha/vedette/server/internal/admission"
 	"github.com/vedette-ha/vedette/server/internal/restore"
 )
 
 // This file implements restore.Importer.
-
-func (h restoreHost) CheckImport() error {
-	switch s := h.s; {
-	case s.save.rejectsWrites():
-		return s.save.writeErr
-	case s.cfg.MaxMemory > 0 && s.memoryOver() > 0:
-		return resp.ErrOOM
-	}
-	return nil
-}
 
 func (h restoreHost) Import(apply func(restore.Replayer) error) error {
 	s, client := h.s, h.s.running
@@ -41,7 +31,7 @@ func (h restoreHost) Announce(message []byte, closing bool) {
 	}
 	s.eachSession(func(c *session) { // a blocked pop would take imported elements
 		if c.awaitsReply() && c.blocked.kind == blockedKeys && c.blocked.cmd.Has(command.Write) {
-			c.failWait(restore.ErrImporting)
+			c.failWait(admission.ErrImporting)
 		}
 	})
 }

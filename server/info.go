@@ -187,7 +187,7 @@ func (s *Server) infoClients(b []byte) []byte {
 		"total_blocking_keys", s.keyWaits.Len(),
 		"total_blocking_keys_on_nokey", s.keyWaits.LenWakeOnDelete(),
 	)
-	return s.paused.appendInfo(b, s.loop.TurnWall)
+	return s.paused.AppendInfo(b)
 }
 
 func (s *Server) infoStats(b []byte) []byte {

@@ -4,7 +4,8 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/client"
-	"github.com/vedette-ha/vedette/internal/frontend"
+	"github.com/vedette-ha/vedette/server/internal/admission"
+	"github.com/vedette-ha/vedette/server/internal/pauses"
 )
 
 // migrateHost adapts the server to migrate.Host and migrate.Confirmer.
@@ -15,10 +16,10 @@ func (h migrateHost) Dialer() client.DialFunc {
 }
 
 func (h migrateHost) PauseWrites() {
-	h.s.setPause(&h.s.paused.migrate, frontend.Pause{Kind: frontend.PauseWrite, Until: h.s.loop.TurnWall + indefinitePauseMs})
+	h.s.paused.Writes(pauses.Migrate)
 }
 
-func (h migrateHost) ResumeWrites() { h.s.unpause(&h.s.paused.migrate) }
+func (h migrateHost) ResumeWrites() { h.s.paused.End(pauses.Migrate) }
 
 func (h migrateHost) NeedsConfirmation() bool {
 	n := &h.s.noLoss
@@ -36,12 +37,12 @@ func (h migrateHost) Confirm(done func(error)) {
 	check = func() {
 		switch {
 		case !n.isMaster || n.rejecting || s.loop.Mono() >= deadline:
-			done(errUnconfirmed)
+			done(admission.ErrUnconfirmed)
 			return
 		case n.confirmedOffset() > at:
 			done(nil)
 			return
-		case s.repl.Stream().Offset() == at && !n.awaitsPlannedFailover():
+		case s.repl.Stream().Offset() == at:
 			s.repl.RequestAcks()
 			s.wakeReplicas()
 		}

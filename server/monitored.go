@@ -11,6 +11,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/platform/durable"
 	"github.com/vedette-ha/vedette/internal/text/bit"
 	"github.com/vedette-ha/vedette/server/config"
+	"github.com/vedette-ha/vedette/server/internal/admission"
 )
 
 // A marker file next to the RDB file records that sentinels monitor this server, so that the replica
@@ -121,8 +122,8 @@ func (s *Server) appendLineageInfo(b []byte) []byte {
 	if n := s.indexes.Building(); n > 0 {
 		b = info.Append(b, "vedette_indexes_building", n)
 	}
-	if reason := s.notReadyReason(); reason != "" {
-		b = info.Append(b, "vedette_not_ready", reason)
+	if err := s.refusal(admission.Readiness); err != nil {
+		b = info.Append(b, "vedette_not_ready", err.Error())
 	}
 	if s.shutdown != nil && s.shutdown.handover != nil {
 		b = info.Append(b, "vedette_handover", 1)

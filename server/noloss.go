@@ -10,6 +10,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/replication"
 	"github.com/vedette-ha/vedette/server/command"
+	"github.com/vedette-ha/vedette/server/internal/admission"
 	"github.com/vedette-ha/vedette/server/internal/held"
 )
 
@@ -21,12 +22,9 @@ type noLoss struct {
 	srv         *Server
 	isMaster    bool
 	alone       bool // there are no in-sync replicas, so replies are not held
-	rejecting   bool // commands that access keys fail; see rejectionError
+	rejecting   bool // commands that access keys fail
 	partitioned bool // rejecting, and no recent contact with a sentinel
 
-	// plannedFailover is set if the last CLIENT PAUSE came from a sentinel, which is about to promote
-	// another server.
-	plannedFailover bool
 	// promoter has made this server the master in this event-loop iteration; nil otherwise.
 	promoter *session
 
@@ -58,12 +56,6 @@ const (
 	// sentinelContactTimeout is how long a master that is rejecting commands goes without sentinel
 	// contact before it assumes a partition and disconnects clients.
 	sentinelContactTimeout = 2 * time.Second
-)
-
-var (
-	errNoTerm      = resp.NewError("MASTERDOWN No sentinel has confirmed this server's role (no-loss mode)")
-	errUnconfirmed = resp.NewError("MASTERDOWN Too few in-sync replicas to confirm a read (no-loss mode)")
-	errPartitioned = resp.NewError("READONLY Another server may be the master: the sentinels and an in-sync replica are unreachable (no-loss mode)")
 )
 
 // NOLOSS LEAD | SET | FOLLOW | OFF …: see [replication.Node.NoLoss].
@@ -168,8 +160,8 @@ func (n *noLoss) step() {
 		return
 	}
 	n.alone = s.repl.Alone()
-	if n.awaitsPlannedFailover() {
-		return
+	if !s.allows(admission.Control) {
+		return // reads wait, and the in-sync set stays as it is
 	}
 	if s.repl.LeasedReads() && (n.keyReads && n.confirmsReads() || n.needsReadBarrier(s.repl.Stream().Offset())) {
 		n.useLease()
@@ -185,12 +177,6 @@ func (n *noLoss) step() {
 		n.proposedAt = s.loop.TurnMono
 		s.pubsub.Publish([]byte(frontend.HelloChannel), []byte("noloss"))
 	}
-}
-
-// awaitsPlannedFailover reports whether reads must wait, because a GETACK would put other replicas ahead of
-// the failover target.
-func (n *noLoss) awaitsPlannedFailover() bool {
-	return n.plannedFailover && n.srv.paused.client.Now(n.srv.loop.TurnWall) != frontend.PauseNone
 }
 
 // useLease lets this iteration's reads skip the wait for replica ACKs if the read lease granted by the
@@ -217,11 +203,6 @@ func (n *noLoss) executed(c *session, cmd *command.Command, wrote bool) {
 	if !wrote {
 		n.lastRead = n.srv.repl.Stream().Offset()
 	}
-}
-
-// accessesKeys reports whether a command may read or write keys.
-func (c *session) accessesKeys(cmd *command.Command) bool {
-	return cmd.Has(command.Write|command.ReadOnly) || cmd.Script || cmd.Name == "EXEC" && c.multi != nil && c.multi.keys
 }
 
 // needsReadBarrier reports whether reads at the given offset still need confirmation. An ACK for a
@@ -319,22 +300,6 @@ func (n *noLoss) closeOverdue() {
 	if closed > 0 {
 		s.log.Warn().Int("clients", closed).Msg("Disconnecting clients without a reply: too few in-sync replicas acknowledged their commands")
 	}
-}
-
-// rejectionError returns the error for a command that accesses keys while n.rejecting is set.
-func (n *noLoss) rejectionError(c *session, flags command.Flags) error {
-	switch {
-	case c.resumable != nil:
-		return errStaleWriter // the proxy holds the command until a master accepts it
-	case !n.isMaster:
-		return errNoTerm
-	case n.partitioned:
-		c.closeAfter(closeUnconfirmed)
-		return errPartitioned
-	case flags&command.Write != 0:
-		return resp.ErrNoReplicas
-	}
-	return errUnconfirmed
 }
 
 // hasSentinelContact reports whether a sentinel sent data within sentinelContactTimeout.

@@ -17,6 +17,7 @@ import (
 	"github.com/vedette-ha/vedette/replication"
 	"github.com/vedette-ha/vedette/server/command"
 	"github.com/vedette-ha/vedette/server/config"
+	"github.com/vedette-ha/vedette/server/internal/admission"
 	"github.com/vedette-ha/vedette/server/keyspace"
 	"github.com/vedette-ha/vedette/server/persist"
 )
@@ -176,7 +177,7 @@ func (s *Server) saved(j *snapshotJob, err error) {
 
 // saveCron starts a background save if one is scheduled or a save point is reached.
 func (s *Server) saveCron() {
-	if s.snap.saving() || s.loads.Active() || s.restores.Running() {
+	if s.snap.saving() || !s.allows(admission.Snapshot) {
 		return
 	}
 	now := s.loop.TurnWall / 1000

@@ -4,11 +4,10 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/acl"
-	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/internal/info"
 	"github.com/vedette-ha/vedette/internal/proxymsg"
-	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/command"
+	"github.com/vedette-ha/vedette/server/internal/admission"
 	"github.com/vedette-ha/vedette/server/internal/traffic"
 )
 
@@ -26,8 +25,8 @@ func (c *session) isProbe(message []byte) bool {
 
 // runProbe returns the reply to a probe.
 func (s *Server) runProbe(c *session) string {
-	if reason := s.writeObstacle(); reason != "" {
-		return proxymsg.ProbeRefused + reason
+	if err := s.refusal(admission.Probe); err != nil {
+		return proxymsg.ProbeRefused + err.Error()
 	}
 	if t := &s.requests; s.loop.TurnMono-t.probedAt >= minProbeInterval {
 		t.probedAt = s.loop.TurnMono
@@ -41,22 +40,6 @@ func (s *Server) runProbe(c *session) string {
 		return proxymsg.ProbeReadOnly
 	}
 	return proxymsg.ProbeOK
-}
-
-// writeObstacle returns why a write would fail or be postponed now, or "".
-func (s *Server) writeObstacle() string {
-	if reason := s.notPrimaryReason(); reason != "" {
-		return reason
-	}
-	switch err := s.checkWrite(command.Write); {
-	case err != nil:
-		return err.Error()
-	case s.paused.kind(s.loop.TurnWall) != frontend.PauseNone || s.restores.Running():
-		return "writes are paused"
-	case s.cfg.MaxMemory > 0 && s.evicting.failed:
-		return resp.ErrOOM.Error()
-	}
-	return ""
 }
 
 // onlyAdminMayWrite reports whether applications can log in as the default user, but no user other than the

@@ -11,6 +11,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/text/bit"
 	"github.com/vedette-ha/vedette/server/command"
 	"github.com/vedette-ha/vedette/server/config"
+	"github.com/vedette-ha/vedette/server/internal/admission"
 	"github.com/vedette-ha/vedette/server/internal/proxied"
 	"github.com/vedette-ha/vedette/server/persist"
 )
@@ -18,15 +19,11 @@ import (
 // proxyHost adapts the server to proxied.Host.
 type proxyHost struct{ s *Server }
 
-func (h proxyHost) IsReplica() bool          { return h.s.isReplica() }
-func (h proxyHost) NotPrimaryReason() string { return h.s.notPrimaryReason() }
-func (h proxyHost) EnoughReplicas() bool     { return h.s.enoughReplicas() }
-func (h proxyHost) Flush()                   { h.s.flushEffects() }
-
-// MayAnnounce is false during a pause or a busy script.
-func (h proxyHost) MayAnnounce() bool {
-	return h.s.paused.kind(h.s.loop.TurnWall) == frontend.PauseNone && !h.s.scripts.busy.on
-}
+func (h proxyHost) IsReplica() bool                    { return h.s.isReplica() }
+func (h proxyHost) Refusal(a admission.Activity) error { return h.s.refusal(a) }
+func (h proxyHost) Allows(a admission.Activity) bool   { return h.s.allows(a) }
+func (h proxyHost) EnoughReplicas() bool               { return h.s.repl.EnoughReplicas(h.s.loop.Now()) }
+func (h proxyHost) Flush()                             { h.s.flushEffects() }
 
 func (h proxyHost) Announce(message []byte) {
 	s := h.s

@@ -4,6 +4,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/command"
+	"github.com/vedette-ha/vedette/server/internal/admission"
 )
 
 // pubsubHost adapts the server to pubsub.Host.
@@ -47,9 +48,7 @@ func (s *Server) cmdPublish(ctx *command.Ctx) error {
 		}
 	}
 	n := s.pubsub.Publish(ctx.Args[1], ctx.Args[2])
-	// Do not replicate sentinel hello messages during a pause, when the replication offset must not
-	// advance.
-	if !hello || s.paused.kind(s.loop.TurnWall) == frontend.PauseNone {
+	if !hello || s.allows(admission.Notice) {
 		s.forwardPublish(ctx, false)
 	}
 	ctx.Out.Int(int64(n))

@@ -11,14 +11,14 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/encoding/rdb"
-	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/internal/netpoll"
 	"github.com/vedette-ha/vedette/replication"
 	"github.com/vedette-ha/vedette/server/config"
+	"github.com/vedette-ha/vedette/server/internal/admission"
 	"github.com/vedette-ha/vedette/server/internal/beats"
 	"github.com/vedette-ha/vedette/server/internal/compat"
 	"github.com/vedette-ha/vedette/server/internal/masterlink"
-	"github.com/vedette-ha/vedette/server/keyspace"
+	"github.com/vedette-ha/vedette/server/internal/pauses"
 )
 
 // replicationState connects the event loop to replication.Node. The Node is a state machine that emits
@@ -53,6 +53,7 @@ func (s *Server) initReplication() {
 		Preempt:  s.preemptSnapshot,
 		Log:      s.replicationLog,
 		Trusts:   countsForWait,
+		Frozen:   func() bool { return !s.allows(admission.Control) },
 		Wake:     s.wakeFromTransfer,
 		PID:      os.Getpid(),
 		Version:  replicaVersion,
@@ -162,10 +163,6 @@ func (s *Server) startReplication() {
 	}
 }
 
-// failoverPauseMs is an effectively infinite pause (about 30 years). FAILOVER and the startup gate end
-// their pauses explicitly.
-const failoverPauseMs = 1_000_000_000_000
-
 // replicationPeriod is the tick interval at which replication.Node checks its timeouts.
 const replicationPeriod = 100 * time.Millisecond
 
@@ -189,7 +186,7 @@ func (s *Server) stepReplication() {
 	if s.woken.CompareAndSwap(true, false) {
 		s.wakeReplicas()
 	}
-	if s.acks.TakeRequest() {
+	if s.allows(admission.Notice) && s.acks.TakeRequest() {
 		s.repl.RequestAcks()
 		s.wakeReplicas()
 	}
@@ -218,7 +215,7 @@ func (s *Server) applyReplActions() {
 		case replication.CloseReplica:
 			s.closeReplica(a.Replica)
 		case replication.PauseWrites:
-			s.setPause(&s.paused.failover, frontend.Pause{Kind: frontend.PauseWrite, Until: s.loop.TurnWall + failoverPauseMs})
+			s.paused.Writes(pauses.Failover)
 		case replication.ResumeWrites:
 			s.failoverEnded()
 		case replication.RoleChanged:
@@ -260,19 +257,6 @@ func (s *Server) updateReplicaOfConfig() {
 	s.cfg.ReplicaOf = config.Endpoint{Host: host, Port: port}
 }
 
-// expirePolicy returns how the current command treats expired keys. They stay visible to the master's
-// stream, to imports and during loading. They are hidden but not deleted on a replica or an importing
-// master, which waits for the source's DEL, and during a pause, when the dataset and offset must not change.
-func (s *Server) expirePolicy() keyspace.ExpirePolicy {
-	switch {
-	case s.running != nil && s.running.replaysWrites(), s.loads.InPlace():
-		return keyspace.ExpireKeep
-	case s.isReplica(), s.restores.Importing(), s.repl.FailoverState() != replication.NoFailover, s.paused.kind(s.loop.TurnWall) != frontend.PauseNone:
-		return keyspace.ExpireHide
-	}
-	return keyspace.ExpireDelete
-}
-
 func (s *Server) isReplica() bool { return !s.repl.IsMaster() }
 
 // isEmpty reports whether there is no key, function library, search index or module.
@@ -283,17 +267,6 @@ func (s *Server) isEmpty() bool {
 		}
 	}
 	return len(s.code.Engine.Codes()) == 0 && len(s.indexAux()) == 0
-}
-
-// enoughReplicas reports whether min-replicas-to-write is satisfied. It runs for every write, so it
-// reads the clock only if the directive is set.
-func (s *Server) enoughReplicas() bool {
-	return s.cfg.MinReplicasToWrite == 0 || s.repl.EnoughReplicas(s.loop.Now())
-}
-
-// masterDownAndStrict reports whether the master link is down and replica-serve-stale-data is off.
-func (s *Server) masterDownAndStrict() bool {
-	return s.isReplica() && !s.cfg.ReplicaServeStale && s.repl.LinkState() != replication.LinkConnected
 }
 
 // replicationClosed notifies replication.Node if the closed session was a replication link.

@@ -1,15 +1,15 @@
 package server
 
 import (
-	"errors"
 	"slices"
 
 	"github.com/vedette-ha/vedette/internal/acl"
-	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/internal/slot"
 	"github.com/vedette-ha/vedette/replication"
 	"github.com/vedette-ha/vedette/server/command"
+	"github.com/vedette-ha/vedette/server/internal/admission"
+	"github.com/vedette-ha/vedette/server/internal/pauses"
 	"github.com/vedette-ha/vedette/server/internal/restore"
 	"github.com/vedette-ha/vedette/server/loader"
 )
@@ -18,7 +18,7 @@ import (
 type restoreHost struct{ s *Server }
 
 func (h restoreHost) Client(ctx *command.Ctx) restore.Client { return uploader{sessionOf(ctx)} }
-func (h restoreHost) ResumeWrites()                          { h.s.unpause(&h.s.paused.restore) }
+func (h restoreHost) ResumeWrites()                          { h.s.paused.End(pauses.Restore) }
 func (h restoreHost) ApplyReplActions()                      { h.s.applyReplActions() }
 func (h restoreHost) Exit(cause error)                       { h.s.stopErr, h.s.loop.Stopped = cause, true }
 func (h restoreHost) ForLog(err error) error                 { return h.s.forLog(err) }
@@ -29,31 +29,15 @@ func (h restoreHost) SetChanges(n int)                       { h.s.dirty = n }
 func (h restoreHost) RDBPath() string                        { return h.s.rdbPath() }
 func (h restoreHost) DropData()                              { h.s.dropKeysAndIndexes() }
 
-func (h restoreHost) Obstacle() error {
-	s := h.s
-	others := s.paused
-	others.restore = frontend.Pause{}
-	stale := s.repl.Stale(replication.Writes, s.loop.Now())
-	switch {
-	case s.isReplica(), s.cluster != nil && !s.cluster.Myself().IsMaster():
-		return errors.New("this server is a replica")
-	// A master that lacks replicas may restore: it acknowledges that only once they have the dataset.
-	case stale != replication.NotStale && stale != replication.LacksReplicas:
-		return errors.New("this master is waiting for its role to be confirmed")
-	case s.repl.FailoverState() != replication.NoFailover:
-		return errors.New("a failover is in progress")
-	case s.shutdown != nil:
-		return errors.New("the server is shutting down")
-	case s.cluster != nil && s.cluster.SlotsInTransit():
-		return errors.New("a slot is being migrated or is open")
-	case others.kind(s.loop.TurnWall) != frontend.PauseNone:
-		return errors.New("writes are paused by a failover, CLIENT PAUSE or MIGRATE")
+func (h restoreHost) Refusal(a admission.Activity) error {
+	if n := h.s.cluster; n != nil && !n.Myself().IsMaster() { // replication may not have followed yet
+		return admission.ErrReplica
 	}
-	return nil
+	return h.s.refusal(a)
 }
 
 func (h restoreHost) PauseWrites() {
-	h.s.setPause(&h.s.paused.restore, frontend.Pause{Kind: frontend.PauseWrite, Until: h.s.loop.TurnWall + indefinitePauseMs})
+	h.s.paused.Writes(pauses.Restore)
 }
 
 func (h restoreHost) FailQueries(err error) {
@@ -154,15 +138,3 @@ func (c uploader) AwaitFullSync() {
 
 // hasPartialData reports whether the keyspace may be incomplete, and so must not be saved.
 func (s *Server) hasPartialData() bool { return s.loads.Active() || s.restores.Loading() }
-
-// checkDuringRestore refuses the administrative commands that a load refuses, for the whole restore. They
-// include all commands that start a snapshot, a role change or a slot migration.
-func (c *session) checkDuringRestore(cmd *command.Command) error {
-	if cmd.Name == "PSYNC" || cmd.Name == "SYNC" || cmd.Parent != nil && cmd.Parent.Name == "DATASET" {
-		return nil
-	}
-	if c.effectiveFlags(cmd)&command.Admin != 0 && c.missingFlags(cmd)&command.Loading != 0 {
-		return restore.ErrRestoring
-	}
-	return nil
-}

@@ -11,6 +11,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/slot"
 	"github.com/vedette-ha/vedette/server/command"
 	"github.com/vedette-ha/vedette/server/extensions"
+	"github.com/vedette-ha/vedette/server/internal/admission"
 	"github.com/vedette-ha/vedette/server/script"
 )
 
@@ -60,7 +61,7 @@ func (h scriptHost) Begin(ctx *command.Ctx, code extensions.Code) error {
 		return resp.Errorf("ERR Can not run script on cluster, 'no-cluster' flag is set.")
 	}
 	client, run := sessionOf(ctx), &s.scripts.run
-	if flags&script.AllowStale == 0 && client.class != classMaster && s.masterDownAndStrict() {
+	if flags&script.AllowStale == 0 && client.class != classMaster && s.conditions(1<<admission.MasterDown) != 0 {
 		return resp.ErrMasterDown
 	}
 	if run.client != nil {
@@ -150,7 +151,6 @@ var (
 	errScriptRefused  = resp.Errorf("ERR This Redis command is not allowed from script")
 	errScriptReadOnly = resp.Errorf("ERR Write commands are not allowed from read-only scripts.")
 	errScriptKey      = resp.Errorf("ERR The user executing the script can't access at least one of the keys mentioned in the command arguments")
-	errScriptStale    = resp.Errorf("ERR Can not execute the command on a stale replica")
 )
 
 // Call implements script.Host.
@@ -211,21 +211,11 @@ func (s *Server) checkScriptCommand(cmd *command.Command, args [][]byte) error {
 // checkScriptState checks cmd against the script's flags and the server state. It does not check ACLs.
 func (s *Server) checkScriptState(cmd *command.Command, args [][]byte) error {
 	run := &s.scripts.run
-	fromMaster := run.client.class == classMaster
 	if run.readOnly && cmd.Has(command.Write|command.MayReplicate) {
 		return errScriptReadOnly
 	}
-	if cmd.Has(command.Write) && !fromMaster && !run.wrote { // after its first write, a script must be allowed to finish
-		if err := s.checkWrite(cmd.Flags); err != nil {
-			return err
-		}
-	}
-	if cmd.Has(command.DenyOOM) && !run.wrote && !fromMaster && run.flags&script.AllowOOM == 0 &&
-		s.cfg.MaxMemory > 0 && s.evicting.failed {
-		return resp.ErrOOM
-	}
-	if !cmd.Has(command.Stale) && !fromMaster && s.masterDownAndStrict() {
-		return errScriptStale
+	if err := s.admitInScript(cmd); err != nil {
+		return err
 	}
 	if s.cluster != nil {
 		return s.checkScriptSlots(cmd, args)

@@ -5,11 +5,11 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/acl"
-	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/command"
 	"github.com/vedette-ha/vedette/server/config"
 	"github.com/vedette-ha/vedette/server/indexes"
+	"github.com/vedette-ha/vedette/server/internal/admission"
 	"github.com/vedette-ha/vedette/server/persist"
 )
 
@@ -36,9 +36,7 @@ func (h indexHost) Room() int64 {
 	return int64(min(h.s.cfg.MaxMemory, math.MaxInt64)) - h.s.usedMemory() + h.s.notCounted()
 }
 
-func (h indexHost) MayDelete() bool {
-	return !h.s.isReplica() && !h.s.loads.Active() && !h.s.noLoss.rejecting && h.s.paused.kind(h.s.loop.TurnWall) == frontend.PauseNone
-}
+func (h indexHost) MayDelete() bool { return h.s.allows(admission.IndexDrop) }
 
 func (h indexHost) Delete(keys [][]byte) { h.s.removeKeys(indexes.DB, keys) }
 

@@ -32,6 +32,7 @@ import (
 	"github.com/vedette-ha/vedette/server/internal/hotkeys"
 	"github.com/vedette-ha/vedette/server/internal/loading"
 	"github.com/vedette-ha/vedette/server/internal/masterlink"
+	"github.com/vedette-ha/vedette/server/internal/pauses"
 	"github.com/vedette-ha/vedette/server/internal/proxied"
 	"github.com/vedette-ha/vedette/server/internal/pubsub"
 	"github.com/vedette-ha/vedette/server/internal/restore"
@@ -159,7 +160,8 @@ type Server struct {
 	passwords       passwords.Watcher
 	unauthenticated frontend.UnauthQueue[*session]
 	caches          trackingState
-	paused          pauses
+	paused          *pauses.Set
+	postponed       postponed
 	demotion        demotion
 	blockedCount    int
 	sliced          []*slicedWork // time-sliced work of blocked clients
@@ -310,6 +312,7 @@ func New(o Options) (*Server, error) {
 
 // initComponents creates the keyspace and the components, each after those that it uses.
 func (s *Server) initComponents() {
+	s.paused = pauses.New(&s.loop, s.pauseEnded)
 	s.pubsub = pubsub.New(pubsubHost{s}, s.deliver)
 	s.proxies = proxied.New(proxyHost{s}, s.cfg, &s.loop)
 	s.space = keyspace.New(s.keyspaceOptions())

@@ -12,6 +12,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/text/bit"
 	"github.com/vedette-ha/vedette/server/codec"
 	"github.com/vedette-ha/vedette/server/command"
+	"github.com/vedette-ha/vedette/server/internal/admission"
 	"github.com/vedette-ha/vedette/server/internal/pubsub"
 	"github.com/vedette-ha/vedette/server/keyspace"
 )
@@ -19,7 +20,15 @@ import (
 func (s *Server) keyspaceOptions() keyspace.Options {
 	return keyspace.Options{
 		Databases: s.cfg.Databases, CountSlots: s.cfg.ClusterEnabled,
-		Policy:   s.expirePolicy,
+		Policy: func() keyspace.ExpirePolicy {
+			switch {
+			case s.running != nil && s.running.replaysWrites(), s.loads.InPlace():
+				return keyspace.ExpireKeep // the key was live when the write first ran
+			case s.allows(admission.Expiry):
+				return keyspace.ExpireDelete
+			}
+			return keyspace.ExpireHide
+		},
 		OnExpire: s.onExpire,
 		OnPerishable: func() {
 			// Replicas without field TTL support would diverge from this master.

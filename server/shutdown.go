@@ -2,16 +2,15 @@ package server
 
 import (
 	"errors"
-	"math"
 	"slices"
 	"syscall"
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/replication"
 	"github.com/vedette-ha/vedette/server/command"
 	"github.com/vedette-ha/vedette/server/config"
+	"github.com/vedette-ha/vedette/server/internal/pauses"
 	"github.com/vedette-ha/vedette/server/loop"
 )
 
@@ -186,8 +185,9 @@ func (s *Server) drainAndStop(opt config.ShutdownOn, timeout time.Duration) bool
 		return s.finishShutdown(opt) || s.cancelRetirement()
 	}
 	s.shutdown = pending
-	s.setPause(&s.paused.shutdown, frontend.Pause{Kind: frontend.PauseWrite, Until: s.loop.TurnWall + indefinitePauseMs})
-	s.acks.Request()
+	s.paused.Writes(pauses.Shutdown)
+	s.repl.RequestAcks()
+	s.wakeReplicas()
 	pending.deadline = s.loop.Mono() + timeout
 	pending.timer = s.loop.After(shutdownPollInterval, s.awaitReplicas)
 	s.log.Info().Msg("Waiting for replicas before shutting down.")
@@ -197,8 +197,6 @@ func (s *Server) drainAndStop(opt config.ShutdownOn, timeout time.Duration) bool
 const (
 	// shutdownPollInterval is how often a pending shutdown checks its progress.
 	shutdownPollInterval = 10 * time.Millisecond
-	// indefinitePauseMs is the duration (about 25 days) of a pause that is ended explicitly.
-	indefinitePauseMs = math.MaxInt32
 )
 
 // replicasHave reports whether every replica has acknowledged the given offset.
@@ -231,7 +229,7 @@ func (s *Server) cancelRetirement() bool {
 func (s *Server) cancelShutdown() {
 	s.loop.Cancel(s.shutdown.timer)
 	s.shutdown = nil
-	s.unpause(&s.paused.shutdown)
+	s.paused.End(pauses.Shutdown)
 	s.notifyShutdownCanceled()
 	s.cancelRetirement()
 	s.eachSession(func(c *session) {

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/info"
-	"github.com/vedette-ha/vedette/server/command"
 )
 
 // throttle holds the writers that wait for a lagging replica (repl-flow-control). Package replication decides
@@ -16,16 +15,9 @@ type throttle struct {
 	since    time.Duration // when waiting was last counted in stats.throttledTime, as server uptime
 }
 
-// throttles postpones cmd if it is a write of a client or a slot import and has to wait, and reports whether it did.
-func (c *session) throttles(cmd *command.Command) bool {
+// awaitTurn postpones the current command until resumeWriters reaches it.
+func (c *session) awaitTurn() {
 	s, t := c.srv, &c.srv.throttle
-	if (len(t.waiting) == 0 || t.admitted == c) && !s.repl.Throttled() {
-		return false
-	}
-	onlyQueued := c.multi != nil && !runsInMulti(cmd)
-	if onlyQueued || c.control || c.effectiveFlags(cmd)&(command.Write|command.MayReplicate) == 0 {
-		return false
-	}
 	if len(t.waiting) == 0 {
 		t.since = s.loop.TurnMono
 	}
@@ -33,7 +25,6 @@ func (c *session) throttles(cmd *command.Command) bool {
 	t.waiting = append(t.waiting, c)
 	c.pauseRead(true) // further input stays in the socket, which slows down a pipelining client too
 	c.block(&blocked{kind: blockedPaused})
-	return true
 }
 
 // mayResumeWriters reports whether resumeWriters has work to do.

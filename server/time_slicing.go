@@ -39,13 +39,13 @@ func (s *Server) inSlices(ctx *command.Ctx, step func(more func() bool) bool, re
 }
 
 // suspended reports whether w is a write that is stopped by a client pause.
-func (s *Server) suspended(w *slicedWork) bool {
-	return w.cmd.Has(command.Write) && s.pausedFor(w.c, w.cmd)
+func (w *slicedWork) suspended() bool {
+	return w.cmd.Has(command.Write) && w.c.isPaused(w.cmd)
 }
 
 // hasSlicedWork reports whether any time-sliced work is runnable.
 func (s *Server) hasSlicedWork() bool {
-	return slices.ContainsFunc(s.sliced, func(w *slicedWork) bool { return !s.suspended(w) })
+	return slices.ContainsFunc(s.sliced, func(w *slicedWork) bool { return !w.suspended() })
 }
 
 // stepSliced runs the queued work round-robin for one time slice.
@@ -57,7 +57,7 @@ func (s *Server) stepSliced() {
 	for keepGoing := true; keepGoing && s.hasSlicedWork(); keepGoing = more() {
 		w := s.sliced[0]
 		s.sliced = append(s.sliced[1:], w)
-		if s.suspended(w) {
+		if w.suspended() {
 			continue
 		}
 		s.effects.enter()

@@ -126,7 +126,7 @@ func (a *Acks) wait(ctx *command.Ctx, w *waiter, timeout time.Duration) {
 	}
 	c.Block(timeout, func() { a.waiters.Delete(w) }, func() { a.writeReply(w) })
 	a.waiters.Set(w, struct{}{})
-	a.Request()
+	a.requested = true
 }
 
 func (a *Acks) satisfied(w *waiter) bool {
@@ -142,11 +142,7 @@ func (a *Acks) writeReply(w *waiter) {
 	w.out.Int(int64(a.host.Acked(w.offset, w.aof)))
 }
 
-// Request records that the replicas should be asked for an ACK. The requests of one event-loop iteration
-// share a GETACK.
-func (a *Acks) Request() { a.requested = true }
-
-// TakeRequest reports whether Request was called since the last TakeRequest.
+// TakeRequest reports whether a client has begun to wait since the last call. Those clients share a GETACK.
 func (a *Acks) TakeRequest() bool {
 	requested := a.requested
 	a.requested = false

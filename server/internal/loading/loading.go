@@ -19,7 +19,6 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/vedette-ha/vedette/internal/info"
-	"github.com/vedette-ha/vedette/server/command"
 	"github.com/vedette-ha/vedette/server/keyspace"
 	"github.com/vedette-ha/vedette/server/loader"
 	"github.com/vedette-ha/vedette/server/loop"
@@ -101,17 +100,6 @@ func (r *Runner) Serving() bool { return r.current != nil && r.current.o.Serve }
 
 // Busy reports whether decoded data is ready to insert, in which case the event loop must not sleep.
 func (r *Runner) Busy() bool { return r.current != nil && r.current.Ready() }
-
-// Refuses reports whether a load in progress rejects a command that lacks the given flags.
-func (r *Runner) Refuses(lacks command.Flags) bool {
-	switch {
-	case r.current == nil:
-		return false
-	case r.current.o.Serve:
-		return lacks&command.NoAsyncLoading == 0
-	}
-	return lacks&command.Loading != 0
-}
 
 // LastCounts returns the numbers of keys that the last load inserted and found expired.
 func (r *Runner) LastCounts() (keys, expired int) { return r.keys, r.expired }

@@ -14,18 +14,18 @@ import (
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/internal/resume"
 	"github.com/vedette-ha/vedette/server/config"
+	"github.com/vedette-ha/vedette/server/internal/admission"
 	"github.com/vedette-ha/vedette/server/loop"
 )
 
 // Host is what [Sessions] needs from the server.
 type Host interface {
 	IsReplica() bool
-	// NotPrimaryReason returns why this server cannot act as the master now, or "".
-	NotPrimaryReason() string
+	// Allows and Refusal consult the admission table.
+	Allows(admission.Activity) bool
+	Refusal(admission.Activity) error
 	// EnoughReplicas reports whether min-replicas-to-write is satisfied.
 	EnoughReplicas() bool
-	// MayAnnounce reports whether the replication stream may grow now.
-	MayAnnounce() bool
 	// Announce propagates an update of the table to the replicas. It does not count as a write.
 	Announce(message []byte)
 	// Flush appends the propagated commands to the replication stream.
@@ -110,7 +110,10 @@ func (p *Sessions) attachObstacle() string {
 	if p.promotedAt != 0 && p.loop.TurnMono-p.promotedAt < replicaGrace && !p.host.EnoughReplicas() {
 		return "the new master is waiting for its replicas (min-replicas-to-write)"
 	}
-	return p.host.NotPrimaryReason()
+	if err := p.host.Refusal(admission.Primary); err != nil {
+		return err.Error()
+	}
+	return ""
 }
 
 // Resumption is what a proxy learns about a session that it has attached.
@@ -131,7 +134,7 @@ func (p *Sessions) Resume(r *Session, table resume.ID, user string, first uint64
 	replies, next, known := p.table.Replies(r.id, table, user, first)
 	newTable := p.table.ID() == resume.ID{}
 	if newTable {
-		if message := p.table.Begin(newTableID()); p.host.MayAnnounce() {
+		if message := p.table.Begin(newTableID()); p.host.Allows(admission.Notice) {
 			p.host.Announce(message)
 		}
 	}
@@ -201,7 +204,7 @@ func (p *Sessions) ReceiptMemory() int64 { return p.table.Memory() + p.unrecorde
 func (p *Sessions) Sweep() {
 	now := p.loop.TurnMono
 	p.table.SetMaxMemory(p.cfg.MaxMemory)
-	if p.host.MayAnnounce() && p.host.NotPrimaryReason() == "" {
+	if p.host.Allows(admission.Notice) && p.host.Allows(admission.Primary) {
 		if message := p.table.Releases(); message != nil {
 			p.host.Announce(message)
 			p.host.Flush()

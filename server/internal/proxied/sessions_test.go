@@ -7,18 +7,19 @@ import (
 
 	"github.com/vedette-ha/vedette/internal/resume"
 	"github.com/vedette-ha/vedette/server/config"
+	"github.com/vedette-ha/vedette/server/internal/admission"
 	"github.com/vedette-ha/vedette/server/loop"
 )
 
 // master is a Host that accepts proxies.
 type master struct{ lacksReplicas bool }
 
-func (*master) IsReplica() bool          { return false }
-func (*master) NotPrimaryReason() string { return "" }
-func (m *master) EnoughReplicas() bool   { return !m.lacksReplicas }
-func (*master) MayAnnounce() bool        { return true }
-func (*master) Announce([]byte)          {}
-func (*master) Flush()                   {}
+func (*master) IsReplica() bool                  { return false }
+func (*master) Refusal(admission.Activity) error { return nil }
+func (m *master) EnoughReplicas() bool           { return !m.lacksReplicas }
+func (*master) Allows(admission.Activity) bool   { return true }
+func (*master) Announce([]byte)                  {}
+func (*master) Flush()                           {}
 
 type conn struct{ script, closed bool }
 

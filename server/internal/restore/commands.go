@@ -9,6 +9,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/internal/slot"
 	"github.com/vedette-ha/vedette/server/command"
+	"github.com/vedette-ha/vedette/server/internal/admission"
 )
 
 // Commands returns the command table entries.
@@ -159,7 +160,7 @@ func (m *Manager) checkRestore(c Client, cmd *command.Command) error {
 	case m.loads.Active():
 		return resp.ErrLoading
 	}
-	return refuseRestore(m.host.Obstacle())
+	return refuseRestore(m.host.Refusal(admission.Restore))
 }
 
 // refuseRestore turns the reason for refusing a restore into an error reply. It returns nil for nil.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/command"
+	"github.com/vedette-ha/vedette/server/internal/admission"
 )
 
 // An import is a client that replicates another server into this master, as `vedette migrate run` does. The
@@ -27,15 +28,11 @@ const (
 )
 
 var (
-	// ErrImporting is the reply to a write while there is a marker.
-	ErrImporting     = resp.NewError("READONLY A migration has closed this server to writes: see vedette migrate status")
 	errMarkerChanged = resp.NewError("CONFLICT The import marker has another value")
 )
 
 // Importer is the part of [Host] that executes an import's commands.
 type Importer interface {
-	// CheckImport returns an error if the server cannot store more data now.
-	CheckImport() error
 	// Import calls apply with a Replayer that propagates what it executes, starting in database 0.
 	Import(apply func(Replayer) error) error
 	// Announce propagates a message in the current transaction. closing is set if writes were allowed so far.
@@ -74,9 +71,9 @@ func (m *Manager) cmdDatasetImport(ctx *command.Ctx) error {
 	case !c.MayWriteAll(ctx.Cmd):
 		return errRestoreKeys
 	case m.running != nil:
-		return ErrRestoring
+		return admission.ErrRestoring
 	}
-	if err := m.host.Obstacle(); err != nil {
+	if err := m.host.Refusal(admission.Restore); err != nil {
 		return resp.Errorf("TRYAGAIN Cannot import: %s", err)
 	}
 	if len(args) == 0 {
@@ -95,7 +92,7 @@ func (m *Manager) cmdDatasetImport(ctx *command.Ctx) error {
 	case len(commands) > 0 && m.marker == "":
 		return resp.Errorf("ERR Set an import marker before sending commands")
 	case len(commands) > 0:
-		if err := m.host.CheckImport(); err != nil {
+		if err := m.host.Refusal(admission.Import); err != nil {
 			return err
 		}
 	}
@@ -140,7 +137,7 @@ func (m *Manager) checkMarker(expected string) error {
 	case expected == m.marker:
 		return nil
 	case expected == "":
-		return ErrImporting
+		return admission.ErrImporting
 	}
 	return errMarkerChanged
 }

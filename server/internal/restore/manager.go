@@ -14,6 +14,7 @@ import (
 	"github.com/vedette-ha/vedette/server/appendonly"
 	"github.com/vedette-ha/vedette/server/command"
 	"github.com/vedette-ha/vedette/server/config"
+	"github.com/vedette-ha/vedette/server/internal/admission"
 	"github.com/vedette-ha/vedette/server/internal/loading"
 	"github.com/vedette-ha/vedette/server/keyspace"
 	"github.com/vedette-ha/vedette/server/loader"
@@ -26,9 +27,8 @@ type Host interface {
 	Importer
 	// Client returns the client that sent a command. Results for the same client are equal.
 	Client(ctx *command.Ctx) Client
-	// Obstacle returns the reason why the dataset must not be replaced now, or nil. A restore checks it
-	// before and after the load.
-	Obstacle() error
+	// Refusal consults the admission table.
+	Refusal(admission.Activity) error
 	// PauseWrites pauses writes, expiry and eviction until ResumeWrites.
 	PauseWrites()
 	ResumeWrites()

@@ -14,6 +14,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/internal/slot"
 	"github.com/vedette-ha/vedette/server/command"
+	"github.com/vedette-ha/vedette/server/internal/admission"
 	"github.com/vedette-ha/vedette/server/internal/loading"
 	"github.com/vedette-ha/vedette/server/internal/rescue"
 	"github.com/vedette-ha/vedette/server/loader"
@@ -65,8 +66,6 @@ const (
 const maxRestoreCodeTime = 5 * time.Second
 
 var (
-	// ErrRestoring is the reply to a command that must not run during a restore.
-	ErrRestoring = resp.NewError("LOADING The dataset is being restored")
 	// ErrRescueLoad is the cause of the exit after a failed rollback.
 	ErrRescueLoad = errors.New("a restore failed, and the previous dataset cannot be loaded from its rescue file")
 )
@@ -135,7 +134,7 @@ func (r *restore) loadUpload() {
 	m := r.m
 	r.state, r.changes = restoreLoading, m.host.Changes()
 	r.log.Info().Msg("Restore: loading the upload")
-	m.host.FailQueries(ErrRestoring)
+	m.host.FailQueries(admission.ErrRestoring)
 	r.load(r.upload.source(), r.may, func() error { return r.checkMemory(maxRestoringMemory) }, func(err error) {
 		if err == nil {
 			err = r.checkResult()
@@ -173,7 +172,7 @@ func (r *restore) checkMemory(multiple float64) error {
 // checkResult returns an error unless the loaded upload may become the dataset.
 func (r *restore) checkResult() error {
 	m := r.m
-	if err := cmp.Or(m.host.Obstacle(), m.checkRestoreSlots(r.slots), r.checkMemory(maxRestoredMemory)); err != nil {
+	if err := cmp.Or(m.host.Refusal(admission.Restore), m.checkRestoreSlots(r.slots), r.checkMemory(maxRestoredMemory)); err != nil {
 		return err
 	}
 	if r.slots == nil {
