@@ -1,6 +1,10 @@
 package replication
 
-import "time"
+import (
+	"time"
+
+	"github.com/vedette-ha/vedette/internal/resp"
+)
 
 // A server that may be stale gives nothing out. [Node.Stale] is the only place that decides this. Every
 // path by which data or authority leaves a server asks it, and then refuses or waits.
@@ -63,4 +67,12 @@ func (n *Node) Stale(paths Path, now time.Time) Staleness {
 		return LacksReplicas
 	}
 	return NotStale
+}
+
+// CheckStale returns an error reply if this server may be stale for one of paths.
+func (n *Node) CheckStale(paths Path, now time.Time) error {
+	if reason := n.Stale(paths, now); reason != NotStale {
+		return resp.Errorf("MASTERDOWN Refused because %s", reason)
+	}
+	return nil
 }

@@ -22,15 +22,12 @@ const rareConditions admission.State = 1<<admission.Mirroring | 1<<admission.Gat
 // conditions returns those of the wanted conditions that hold. It reads them from their owners each time, so
 // that no copy can be out of date.
 func (s *Server) conditions(want admission.State) admission.State {
-	state := s.paused.Conditions() |
+	state := s.paused.Conditions() | s.noLoss.Conditions() |
 		admission.OutOfMemory.If(s.evicting.failed && s.cfg.MaxMemory > 0) |
-		admission.GateExpired.If(s.gate.refuses) |
+		admission.GateExpired.If(s.gate.Expired()) |
 		admission.Busy.If(s.scripts.busy.on) |
 		admission.Restoring.If(s.restores.Running()) |
 		admission.Throttled.If(len(s.throttle.waiting) > 0 && s.throttle.admitted == nil || s.repl.Throttled())
-	if n := &s.noLoss; n.rejecting {
-		state |= admission.NoTerm.If(!n.isMaster) | admission.Unconfirmed.If(n.isMaster) | admission.Partitioned.If(n.isMaster && n.partitioned)
-	}
 	if s.loads.Active() {
 		state |= admission.Loading.If(!s.loads.Serving()) | admission.AsyncLoading.If(s.loads.Serving())
 	}
@@ -40,7 +37,7 @@ func (s *Server) conditions(want admission.State) admission.State {
 			admission.MasterDown.If(!s.cfg.ReplicaServeStale && s.repl.LinkState() != replication.LinkConnected)
 	} else {
 		state |= admission.Importing.If(s.restores.Importing()) |
-			admission.DiskFailed.If(s.save.rejectsWrites()) |
+			admission.DiskFailed.If(s.snap.WriteErr() != nil) |
 			admission.FewReplicas.If(s.cfg.MinReplicasToWrite > 0 && want.Has(admission.FewReplicas) && !s.repl.EnoughReplicas(s.loop.Now()))
 	}
 	if want&rareConditions != 0 {
@@ -48,7 +45,7 @@ func (s *Server) conditions(want admission.State) admission.State {
 			admission.Gated.If(s.repl.Gated()) |
 			admission.FullSync.If(s.repl.LinkState() == replication.LinkTransfer) |
 			admission.FailingOver.If(s.repl.FailoverState() != replication.NoFailover) |
-			admission.ShuttingDown.If(s.shutdown != nil) |
+			admission.ShuttingDown.If(s.shutdown.Pending()) |
 			admission.Unsynced.If(want.Has(admission.Unsynced) && s.repl.NotReady() != "") |
 			admission.Indexing.If(want.Has(admission.Indexing) && s.indexes.Recovering()) |
 			admission.OverLimit.If(want.Has(admission.OverLimit) && s.cfg.MaxMemory > 0 && s.memoryOver() > 0) |
@@ -67,7 +64,7 @@ func (c *session) conditions() admission.State {
 func (s *Server) conditionError(c admission.Condition) error {
 	switch c {
 	case admission.DiskFailed:
-		return s.save.writeErr
+		return s.snap.WriteErr()
 	case admission.Busy:
 		return s.errBusy()
 	case admission.FullSync, admission.Unsynced:

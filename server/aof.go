@@ -1,16 +1,12 @@
 package server
 
 import (
-	"context"
-	"io"
-	"os"
 	"slices"
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/text/bit"
 	"github.com/vedette-ha/vedette/replication"
 	"github.com/vedette-ha/vedette/server/appendonly"
-	"github.com/vedette-ha/vedette/server/command"
 	"github.com/vedette-ha/vedette/server/persist"
 )
 
@@ -19,30 +15,18 @@ type aofHost struct{ s *Server }
 
 func (h aofHost) StreamDB() int { return h.s.streamDB() }
 func (h aofHost) Loading() bool { return h.s.hasPartialData() }
-func (h aofHost) Saving() bool  { return h.s.snap.saving() }
 func (h aofHost) Release()      { h.s.release() }
-func (h aofHost) ErrChanged()   { h.s.updateWriteErr() }
+func (h aofHost) ErrChanged()   { h.s.snap.UpdateWriteErr() }
 func (h aofHost) Rewritten()    { h.s.missing.Accepted() }
+
+func (h aofHost) Saving() bool                                     { return h.s.snap.Active() }
+func (h aofHost) BeginBase(r *appendonly.Rewrite) error            { return h.s.snap.BeginBase(r) }
+func (h aofHost) GiveUpBase(r *appendonly.Rewrite)                 { h.s.snap.GiveUpBase(r) }
+func (h aofHost) EncodeNow(run func(*persist.Encoder) error) error { return h.s.snap.EncodeNow(run) }
 
 func (h aofHost) Took(event string, d time.Duration) {
 	if h.s.recordLatency(event, d); event == "aof-fsync-always" {
 		h.s.repl.Fsynced(d)
-	}
-}
-
-func (h aofHost) EncodeNow(run func(*persist.Encoder) error) error { return h.s.encodeNow(true, run) }
-
-func (h aofHost) BeginBase(r *appendonly.Rewrite) error {
-	j, err := h.s.beginSnapshot(replication.Local)
-	if err == nil {
-		j.aof = r
-	}
-	return err
-}
-
-func (h aofHost) GiveUpBase(r *appendonly.Rewrite) {
-	if j := h.s.snap.job; j != nil && j.aof == r {
-		j.cancel()
 	}
 }
 
@@ -85,7 +69,7 @@ const maxDeferredStream = 64 << 10
 // defersStream reports whether c is a replica whose stream waits for the master's group commit. Otherwise it
 // would fsync the group's first writes alone, and the others after that.
 func (s *Server) defersStream(c *session) bool {
-	return c.replica != nil && s.noLoss.isMaster && s.aof.AwaitsGroup() && !s.noLoss.requestedAcks &&
+	return c.replica != nil && s.noLoss.IsMaster() && s.aof.AwaitsGroup() && !s.noLoss.RequestedAcks() &&
 		c.replica.State() == replication.Online && c.replica.Pending() < maxDeferredStream
 }
 
@@ -104,7 +88,7 @@ func (h aofHost) DropWaiting() {
 	// First hold the replies of this event-loop iteration, so that their clients are disconnected too.
 	// Keyless replies never wait in no-loss mode, and a proxy cannot resume a client that is only logging in.
 	for _, c := range s.pendingOut {
-		if !c.closed && c.isClient() && (c.accessedKeys || !s.noLoss.isMaster) {
+		if !c.closed && c.isClient() && (c.accessedKeys || !s.noLoss.IsMaster()) {
 			s.hold(c)
 		}
 	}
@@ -119,7 +103,7 @@ func (h aofHost) Synced() {
 	s.acks.Serve()
 	if s.isReplica() {
 		s.repl.SendAck()
-		s.applyReplActions()
+		s.replicator.Apply()
 	}
 }
 
@@ -138,33 +122,6 @@ func (s *Server) appendOnlyChanged() error {
 		s.acks.AOFDisabled()
 	}
 	return s.aof.Switch(s.running != nil && s.running.inExec)
-}
-
-// BGREWRITEAOF
-func (s *Server) cmdBGRewriteAOF(ctx *command.Ctx) error {
-	return s.aof.RewriteCommand(ctx.Out, sessionOf(ctx).inExec)
-}
-
-// postponeRewrite aborts a running AOF rewrite so that another snapshot can start. The rewrite is
-// retried later.
-func (s *Server) postponeRewrite() {
-	s.aof.Postpone()
-	if j := s.snap.job; j != nil && j.aof != nil {
-		j.abort()
-		s.snap.job = nil
-	}
-}
-
-// baseProducer returns the function that the snapshot goroutine runs to write an AOF base file.
-func (j *snapshotJob) baseProducer() func(ctx context.Context) (*os.File, error) {
-	enc, slow, write := j.encoder, j.srv.saveDelay(j.encoder), j.srv.aof.BaseWriter(j.aof)
-	return func(ctx context.Context) (*os.File, error) {
-		err := write(func(w io.Writer) error { return enc.Run(ctx, slow(ctx, w)) })
-		if err != nil {
-			enc.Abort(err) // in case the file could not be opened and Run never ran
-		}
-		return nil, err
-	}
 }
 
 // updateAOFMarker updates the marker that lets the next start detect a missing AOF. See package

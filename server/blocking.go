@@ -164,8 +164,8 @@ func (c *session) completeWait(reply func() error) {
 		b.cmd.Stats.Failed++
 	}
 	c.srv.account(c, b.cmd, b.args, b.spent, len(c.out.Buf)-mark)
-	if c.srv.noLoss.isMaster {
-		c.srv.noLoss.executed(c, b.cmd, false)
+	if c.srv.noLoss.IsMaster() {
+		c.noteKeyAccess(b.cmd, false)
 	}
 	c.afterReply(b.cmd, mark)
 	c.unblock()
@@ -178,7 +178,7 @@ func (s *Server) failWaits() {
 	isFailover := s.repl.FailoverState() != replication.NoFailover
 	s.eachSession(func(c *session) {
 		switch {
-		case !c.awaitsReply(), c.blocked.kind == blockedShutdown && s.shutdown.wantsSuccessor():
+		case !c.awaitsReply(), c.blocked.kind == blockedShutdown && s.shutdown.WantsSuccessor():
 		case c.attrs.Redirect && s.cluster == nil && c.blocked.kind == blockedKeys:
 			// During a failover, clients are redirected only after the target replica is promoted.
 			if !isFailover {

@@ -154,25 +154,17 @@ func (s *Server) serveBusy() {
 		s.resumeSessions()
 	}
 	s.running = running
-	s.keepLinksAlive()
+	s.replicator.KeepAlive()
 	s.flushWhileBusy()
 }
 
 // flushWhileBusy runs the output steps of finishIteration. Commands that ran before the script get
 // their replies once their writes are on disk and replicated, without waiting for the script.
 func (s *Server) flushWhileBusy() {
-	s.noLoss.step()
+	s.stepNoLoss()
 	s.aof.StepInScript()
 	s.flushOutputs()
 	s.release()
-}
-
-// keepLinksAlive sends keepalives to the replicas and the master.
-func (s *Server) keepLinksAlive() {
-	if ack := s.repl.KeepAlive(s.loop.Now()); ack != nil {
-		s.sendAck(ack)
-	}
-	s.wakeReplicas()
 }
 
 // registerAccepted creates a session for each newly accepted connection.

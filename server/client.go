@@ -88,7 +88,7 @@ func (s *Server) cmdClientKill(ctx *command.Ctx) error {
 	}
 	// The sentinels' TLS handshakes would delay those of the replicas and clients. They need not
 	// reconnect: the Raft log tells them about the promotion, and the term fences their late commands.
-	sparesSentinels, namesTunnels := c.sentinel && s.noLoss.isMaster, mayKillTunnels(ctx.Args)
+	sparesSentinels, namesTunnels := c.sentinel && s.noLoss.IsMaster(), mayKillTunnels(ctx.Args)
 	clients.Each = func(visit func(*session)) {
 		s.eachSession(func(o *session) {
 			switch {

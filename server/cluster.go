@@ -15,15 +15,6 @@ import (
 
 // This file connects sessions and command dispatch to package node, which implements Redis Cluster.
 
-// openCluster initializes the cluster node if cluster-enabled is set.
-func (s *Server) openCluster() error {
-	if !s.cfg.ClusterEnabled {
-		return nil
-	}
-	s.cluster = s.node
-	return s.cluster.Open()
-}
-
 // startCluster starts the cluster node once the dataset is loaded.
 func (s *Server) startCluster() error {
 	if s.cluster == nil {

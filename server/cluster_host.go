@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/tlsconfig"
-	"github.com/vedette-ha/vedette/replication"
 	"github.com/vedette-ha/vedette/server/command"
 	"github.com/vedette-ha/vedette/server/internal/admission"
 	"github.com/vedette-ha/vedette/server/internal/pauses"
@@ -27,7 +26,7 @@ func (h nodeHost) Greet(ctx context.Context, nc net.Conn) (net.Conn, error) {
 
 func (h nodeHost) Dialer(tls bool) tlsconfig.Dial { return h.s.dialerFor(tls, h.s.dialFromSource) }
 
-func (h nodeHost) Replicate() { h.s.applyReplActions() }
+func (h nodeHost) Replicate() { h.s.replicator.Apply() }
 
 func (h nodeHost) Tell(command ...[]byte) {
 	h.s.Effect(0, command...)
@@ -40,7 +39,7 @@ func (h nodeHost) Definitions() []persist.Aux {
 	return append(h.s.code.Definitions(), h.s.indexes.Definitions()...)
 }
 
-func (h nodeHost) HearsSentinels() bool { return h.s.noLoss.hasSentinelContact() }
+func (h nodeHost) HearsSentinels() bool { return noLossHost(h).HasSentinelContact() }
 
 func (h nodeHost) Delete(keys [][]byte) {
 	h.s.effects.enter()
@@ -52,23 +51,10 @@ func (h nodeHost) Delete(keys [][]byte) {
 func (h nodeHost) DeleteAll() { h.s.deleteAll(true) }
 
 func (h nodeHost) Snapshot(slots []int, w io.Writer) (ended <-chan error, cancel func(), err error) {
-	s := h.s
-	if s.snap.saving() || !s.allows(admission.Snapshot) {
+	if h.s.snap.Active() || !h.s.allows(admission.Snapshot) {
 		return nil, nil, keyspace.ErrSnapshotOpen
 	}
-	j, err := s.beginSnapshot(replication.Slots)
-	if err != nil {
-		return nil, nil, err
-	}
-	j.scan.KeepSlots(slots)
-	j.functions, j.indexes, j.sizes = nil, nil, nil // per-node state is not part of a slot snapshot
-	j.migrationOut, j.migrationDone = w, make(chan error, 1)
-	j.seal()
-	return j.migrationDone, func() {
-		if s.snap.job == j {
-			j.cancel()
-		}
-	}, nil
+	return h.s.snap.ExportSlots(slots, w)
 }
 
 func (h nodeHost) Paused() bool { return !h.s.allows(admission.SlotMove) }
@@ -112,7 +98,7 @@ func (c *session) InCluster() *node.ClientState { return &c.cluster }
 func (c *session) Name() string                 { return c.attrs.Name }
 func (c *session) InExec() bool                 { return c.inExec }
 func (c *session) HangUp()                      { c.close(closePeerHangup) }
-func (c *session) AwaitCopies()                 { c.accessedKeys = c.accessedKeys || c.srv.noLoss.isMaster }
+func (c *session) AwaitCopies()                 { c.accessedKeys = c.accessedKeys || c.srv.noLoss.IsMaster() }
 
 func (c *session) CameByTLS() bool {
 	tls := c.srv.cfg.TLSPort

@@ -81,6 +81,7 @@ func (s *Server) cmdConfigResetStat(ctx *command.Ctx) error {
 	s.lookups = command.Lookups{}
 	s.evicting.over = false
 	s.aof.ResetStats()
+	s.snap.ResetStats()
 	s.requests.ResetTotals()
 	s.repl.ResetStats()
 	s.table.Each(func(cmd *command.Command) { cmd.Stats.Reset() })

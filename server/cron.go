@@ -4,6 +4,7 @@ import (
 	"runtime"
 	"time"
 
+	"github.com/vedette-ha/vedette/internal/lineage"
 	"github.com/vedette-ha/vedette/server/command"
 	"github.com/vedette-ha/vedette/server/internal/admission"
 	"github.com/vedette-ha/vedette/server/internal/traffic"
@@ -47,13 +48,17 @@ func (s *Server) cron() {
 	s.proxies.Sweep()
 	s.limitTrackingTable()
 	s.sampleRates()
-	s.saveCron()
+	if s.allows(admission.Snapshot) {
+		s.snap.Cron(func() bool { return s.cluster != nil && s.cluster.TakeResave() })
+	}
 	s.updateAOFMarker(false)
 	s.aof.Cron()
-	s.announceFileFaults()
+	if s.disk.FaultsChanged() && (s.repl.Keeping() || s.repl.Monitored()) {
+		s.notifySentinels(lineage.NoteFiles) // they then read INFO
+	}
 	s.loads.LogProgress()
 	s.watchLargeBuffers()
-	s.loop.Poller.HoldProcessor(runtime.GOMAXPROCS(0) > 1 && !s.snap.saving() && !s.loads.Active()) // those keep other goroutines busy
+	s.loop.Poller.HoldProcessor(runtime.GOMAXPROCS(0) > 1 && !s.snap.Active() && !s.loads.Active()) // those keep other goroutines busy
 	s.collector.Tune(s.footprint(), s.cfg.MaxMemory)
 	s.flushEffects()
 }
@@ -67,7 +72,8 @@ func (s *Server) everySecond() {
 	s.collector.TidyWhenQuiet(s.stats.commands)
 	s.refreshSecrets()
 	s.enforceAuthTimeout()
-	s.pollDiskSpace()
+	s.snap.UpdateWatch()
+	s.disk.Poll()
 	s.flushEffects()
 }
 

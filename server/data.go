@@ -62,7 +62,9 @@ func (s *Server) cmdFlushAll(ctx *command.Ctx) error {
 	s.deleteAll(async)
 	ctx.Effect(ctx.Args...)
 	s.missing.Accepted()
-	s.saveFlushed()
+	if !s.loads.Active() {
+		s.snap.SaveFlushed()
+	}
 	ctx.Out.Status("OK")
 	return nil
 }
@@ -126,8 +128,8 @@ func (s *Server) deleteAll(async bool) {
 		s.touchAll(i, nil)
 	}
 	s.indexes.Clear()
-	s.dropFileSnapshot()
-	s.dirty += s.space.FlushAll(async)
+	s.snap.AbortSave()
+	s.snap.Changes += s.space.FlushAll(async)
 	s.invalidateAll()
 	for i := range s.space.Databases() {
 		s.keyWaits.SignalAll(i)
@@ -194,7 +196,7 @@ func (s *Server) deleteKeys(index int, keys [][]byte) [][]byte {
 			continue
 		}
 		argv = append(argv, key)
-		s.dirty++
+		s.snap.Changes++
 		s.Touch(index, key)
 	}
 	if len(argv) > 1 {

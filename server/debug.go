@@ -189,7 +189,7 @@ func (s *Server) cmdDebugPlainThreshold(ctx *command.Ctx) error {
 func (s *Server) cmdDebugReload(ctx *command.Ctx) error {
 	save, flush := true, true
 	// With replication, load expired keys too, so that their deletion is propagated later.
-	o := loader.Source{Path: s.rdbPath(), KeepExpired: s.isReplica() || s.propagating()}
+	o := loader.Source{Path: s.cfg.RDBPath(), KeepExpired: s.isReplica() || s.propagating()}
 	for _, a := range ctx.Args[2:] {
 		switch {
 		case resp.Is(a, "MERGE"):
@@ -202,11 +202,8 @@ func (s *Server) cmdDebugReload(ctx *command.Ctx) error {
 			return resp.Errorf("ERR DEBUG RELOAD only supports the MERGE, NOFLUSH and NOSAVE options.")
 		}
 	}
-	s.postponeRewrite()
-	if s.snap.saving() {
-		s.snap.job.abort()
-	}
-	if save && s.saveNow() != nil {
+	s.snap.Abort()
+	if save && s.snap.SaveNow() != nil {
 		return resp.Errorf("ERR")
 	}
 	if flush {
@@ -226,21 +223,19 @@ func (s *Server) cmdDebugLoadAOF(ctx *command.Ctx) error {
 	if len(ctx.Args) != 2 {
 		return debugging.Unknown(ctx)
 	}
-	s.postponeRewrite()
+	s.snap.PostponeRewrite()
 	parts, err := s.aof.Present()
 	if err != nil {
 		s.log.Warn().Msgf("Failed to load the AOF: %v", err)
 		return errLoadAOF
 	}
-	if s.snap.saving() {
-		s.snap.job.abort()
-	}
+	s.snap.Abort()
 	s.dropData()
 	if err := s.loadNow(loader.Source{AppendOnly: parts, KeepExpired: true}); err != nil {
 		s.log.Warn().Msg(err.Error())
 		return errLoadAOF
 	}
-	s.dirty = 0
+	s.snap.Changes = 0
 	s.log.Warn().Msg("Append Only File loaded by DEBUG LOADAOF")
 	ctx.Out.Status("OK")
 	return nil
@@ -294,7 +289,7 @@ func (s *Server) cmdDebugRestart(ctx *command.Ctx) error {
 		return resp.Errorf("ERR failed to restart the server. Check server logs.")
 	}
 	if resp.Is(ctx.Args[1], "RESTART") {
-		if s.cfg.File() != "" && s.cfg.Rewrite() != nil || !s.finishShutdown(0) {
+		if s.cfg.File() != "" && s.cfg.Rewrite() != nil || !s.shutdown.Finish(0) {
 			return resp.Errorf("ERR failed to restart the server. Check server logs.")
 		}
 	}

@@ -84,8 +84,9 @@ func (s *Server) updateDemotion(master bool) {
 	}
 }
 
-// failoverEnded releases the clients that FAILOVER has held, whether it succeeded or not.
-func (s *Server) failoverEnded() {
+// FailoverEnded releases the clients that FAILOVER has held, whether it succeeded or not.
+func (h replicatorHost) FailoverEnded() {
+	s := h.s
 	d := &s.demotion
 	s.paused.Clear(pauses.Failover)
 	if s.isReplica() {

@@ -11,7 +11,7 @@ import (
 func TestDiskSpaceIsInitiallyUnknown(t *testing.T) {
 	h := newLooplessServer(t, 1)
 	h.cfg.SavePoints = config.New().SavePoints
-	h.pollDiskSpace()
+	h.disk.Poll()
 	if text := string(h.infoPersistence(nil)); strings.Contains(text, "dir_free_bytes") {
 		t.Error(text)
 	}

@@ -107,8 +107,8 @@ func (c *session) runOnce(cmd *command.Command, args [][]byte, err error) {
 		if kind := requestKind(cmd, wrote); !c.control && s.requests.Count(kind) {
 			c.timeRequest(kind, start)
 		}
-		if s.noLoss.isMaster {
-			s.noLoss.executed(c, cmd, wrote)
+		if s.noLoss.IsMaster() {
+			c.noteKeyAccess(cmd, wrote)
 		}
 		if s.changes.table != nil && !wrote {
 			c.noteReply(cmd, from)
@@ -268,7 +268,7 @@ func (s *Server) call(c *session, cmd *command.Command, args [][]byte) {
 		cmd.Stats.Failed++
 	}
 	if n := ctx.Dirty(); n > 0 {
-		s.dirty += n
+		s.snap.Changes += n
 		s.compat.Wrote(ctx, cmd, args)
 		if ctx.Effects() == 0 {
 			s.Effect(ctx.DBIndex, args...)

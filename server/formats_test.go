@@ -198,7 +198,7 @@ func TestClusterReplicaHaltsAtSelect(t *testing.T) {
 	fakeMaster(t, ln, emptySnapshot, streamOfLines("SET {b}kept 1", "SELECT 1", "SET {b}wrong 1", "FLUSHDB"))
 	check(t, first.loop.Do(func() error {
 		_, err := first.repl.Replicaof(bytes.Split([]byte(ln.Addr().String()), []byte(":")), false, "", first.loop.Now())
-		first.applyReplActions()
+		first.replicator.Apply()
 		return err
 	}))
 	eventually(t, "INFO reports the cause", func() bool { return strings.Contains(n.info("master_link_error"), "cluster-databases") })
@@ -359,7 +359,7 @@ func TestClusterReplicaAnnouncesNodeID(t *testing.T) {
 	})
 	check(t, first.loop.Do(func() error {
 		_, err := first.repl.Replicaof(bytes.Split([]byte(ln.Addr().String()), []byte(":")), false, "", first.loop.Now())
-		first.applyReplActions()
+		first.replicator.Apply()
 		return err
 	}))
 	eventually(t, "the node ID is announced", func() bool { return announced.Load() != nil })

@@ -40,22 +40,19 @@ func (s *Server) publishVitals(now time.Duration) {
 	var waits beats.Waits
 	if s.held.Len() > 0 {
 		oldest := s.held.All()[0]
-		waits = beats.Waits{Since: oldest.Since(), Disk: s.aof.Safe().Before(oldest.Await().Place), Replica: s.noLoss.awaitsReplicas(oldest.Await())}
+		waits = beats.Waits{Since: oldest.Since(), Disk: s.aof.Safe().Before(oldest.Await().Place), Replica: s.noLoss.AwaitsReplicas(oldest.Await())}
 	}
 	state := beats.State{Replica: s.isReplica(), Loading: s.loads.Active(), WriteFault: s.writeFault(), Protected: s.protected(),
 		Silent: s.paused.Conditions().Has(admission.PauseSilent)}
 	s.heartbeats.vitals.EndIteration(now, state, int64(s.repl.Stream().Offset()), waits)
 }
 
-// minFreeBytes is the free space below which the next AOF write is expected to fail.
-const minFreeBytes = 64 << 10
-
 // writeFault returns why the server could not store a write, if it were the master.
 func (s *Server) writeFault() info.WriteFault {
 	switch err := s.aof.Err(); {
-	case s.cfg.AppendOnly && s.disk.free >= 0 && s.disk.free < minFreeBytes:
+	case s.cfg.AppendOnly && s.disk.Full():
 		return info.WriteDiskFull
-	case !s.save.rejectsWrites():
+	case s.snap.WriteErr() == nil:
 		return info.WriteOK
 	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):
 		return info.WriteDiskFull

@@ -1,15 +1,27 @@
 package server
 
 import (
-	"math"
-
-	"github.com/vedette-ha/vedette/replication"
+	"github.com/vedette-ha/vedette/internal/info"
 	"github.com/vedette-ha/vedette/server/appendonly"
+	"github.com/vedette-ha/vedette/server/command"
 	"github.com/vedette-ha/vedette/server/internal/held"
 )
 
-// maxOffset is larger than any real replication offset.
-const maxOffset replication.Offset = math.MaxInt64
+// heldReplies is the output that waits for an fsync or for replicas.
+type heldReplies struct {
+	held.Queue[*session]
+	waits    command.Stats // how long replies were held in no-loss mode
+	promoter *session      // has made this server the master in this event-loop iteration; nil otherwise
+}
+
+// appendInfo appends the statistics of no-loss mode to INFO replication.
+func (h *heldReplies) appendInfo(b []byte) []byte {
+	pending := 0
+	for _, o := range h.All() {
+		pending += o.Client.pendingBytes()
+	}
+	return info.Append(b, "noloss_held_clients", h.Len(), "noloss_held_bytes", pending, "noloss_wait_usec_p99", h.waits.Percentile(99).Microseconds())
+}
 
 // flushOrHold sends c's queued output, or holds it. outQueued stays set until the hold ends.
 func (s *Server) flushOrHold(c *session) {
@@ -26,15 +38,15 @@ func (s *Server) flushOrHold(c *session) {
 
 // mustHold reports whether c's output must wait for an fsync or for replica ACKs.
 func (s *Server) mustHold(c *session) bool {
-	if s.noLoss.isMaster && !c.accessedKeys {
+	if s.noLoss.IsMaster() && !c.accessedKeys {
 		return false // keyless replies, such as those to sentinels, must not wait for a dead replica
 	}
 	if await, ok := s.keyReadsAwait(c); ok {
-		waits := s.reached().Before(await)
+		waits := s.noLoss.Reached().Before(await)
 		c.accessedKeys = c.accessedKeys && waits
 		return waits
 	}
-	return s.aof.Holds(c.written) && c.isClient() || s.noLoss.isMaster && s.noLoss.mustHold(c)
+	return s.aof.Holds(c.written) && c.isClient() || s.noLoss.IsMaster() && c.awaitsReplicas()
 }
 
 // isClient reports whether the session is not a replication link.
@@ -52,24 +64,7 @@ func (s *Server) holdBatch(c *session) {
 		s.held.AddReads(&c.hold, c.outputEnd(), await, s.loop.TurnMono)
 		return
 	}
-	s.held.Add(&c.hold, c.outputEnd(), appendonly.Place{At: s.requiredOffset(), Inserted: s.aof.Inserted}, s.loop.TurnMono)
-}
-
-// requiredOffset returns the replication offset that must be durable before any reply produced so far can
-// be sent. Key reads may need less; see reads.go.
-func (s *Server) requiredOffset() replication.Offset {
-	at := s.repl.Stream().Offset()
-	if s.noLoss.needsReadBarrier(at) {
-		at++
-	}
-	return at
-}
-
-// reached returns how far the replication stream is durable, and has been received by the in-sync replicas.
-func (s *Server) reached() held.Point {
-	safe := s.aof.Safe()
-	safe.At = min(safe.At, s.noLoss.confirmedOffset())
-	return held.Point{Place: safe, Seen: s.noLoss.seenOffset()}
+	s.held.Add(&c.hold, c.outputEnd(), appendonly.Place{At: s.noLoss.RequiredOffset(), Inserted: s.aof.Inserted}, s.loop.TurnMono)
 }
 
 // release sends the held replies whose writes are now durable.
@@ -78,7 +73,7 @@ func (s *Server) release() {
 	// command it must wait, because it may end in a partial reply.
 	for again := s.held.Len() > 0; again; {
 		again = false
-		for _, o := range s.held.TakeDurable(s.reached()) {
+		for _, o := range s.held.TakeDurable(s.noLoss.Reached()) {
 			again = s.releaseSession(o.Client) && s.running == nil || again
 		}
 	}
@@ -94,8 +89,8 @@ func (s *Server) releaseSession(c *session) (queued bool) {
 		s.held.Postpone(&c.hold)
 		return false
 	}
-	if s.noLoss.isMaster {
-		s.noLoss.waits.Record(s.loop.TurnMono-c.hold.Since(), true)
+	if s.noLoss.IsMaster() {
+		s.held.waits.Record(s.loop.TurnMono-c.hold.Since(), true)
 	}
 	if c.hold.Release(c.outputEnd()) {
 		c.outQueued, c.accessedKeys, c.awaitsFullSync = false, false, false

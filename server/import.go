@@ -24,7 +24,7 @@ func (h restoreHost) Import(apply func(restore.Replayer) error) error {
 func (h restoreHost) Announce(message []byte, closing bool) {
 	s := h.s
 	s.propagate(toAll, max(s.streamDB(), 0), pingName, message)
-	s.dirty++
+	s.snap.Changes++
 	s.running.ctx.NoEffect()
 	if !closing {
 		return

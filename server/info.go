@@ -11,11 +11,13 @@ import (
 	"github.com/vedette-ha/vedette/internal/acl"
 	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/internal/info"
+	"github.com/vedette-ha/vedette/internal/lineage"
 	"github.com/vedette-ha/vedette/internal/platform/host"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/internal/text/bit"
 	"github.com/vedette-ha/vedette/server/command"
 	"github.com/vedette-ha/vedette/server/config"
+	"github.com/vedette-ha/vedette/server/internal/admission"
 	"github.com/vedette-ha/vedette/server/internal/startup"
 )
 
@@ -124,9 +126,7 @@ func (s *Server) infoServer(b []byte) []byte {
 		"vedette_host", host.Name(),
 		"vedette_host_id", host.ID(),
 	)
-	if s.shutdown != nil {
-		b = info.Append(b, "shutdown_in_milliseconds", (s.shutdown.deadline - s.loop.Mono()).Milliseconds())
-	}
+	b = s.shutdown.AppendInfo(b)
 	for _, f := range s.listeners.Info() {
 		b = info.Append(b, f[0], f[1])
 	}
@@ -278,7 +278,10 @@ func (s *Server) infoReplication(b []byte) []byte {
 	if s.cluster != nil {
 		b = s.cluster.AppendInfo(b)
 	}
-	return s.appendLineageInfo(s.appendTunnelInfo(s.proxies.AppendInfo(s.noLoss.appendInfo(s.appendThrottleInfo(b)))))
+	if b = s.appendThrottleInfo(b); s.noLoss.IsMaster() {
+		b = s.held.appendInfo(b)
+	}
+	return s.appendLineageInfo(s.appendTunnelInfo(s.proxies.AppendInfo(b)))
 }
 
 func (s *Server) infoCommandStats(b []byte) []byte {
@@ -335,4 +338,64 @@ func (s *Server) infoKeyspace(b []byte) []byte {
 		}
 	}
 	return b
+}
+
+func (s *Server) infoPersistence(b []byte) []byte {
+	loadedKeys, loadExpired := s.loads.LastCounts()
+	b = info.Append(b,
+		"loading", bit.Of(s.loads.Active() && !s.loads.Serving()),
+		"async_loading", bit.Of(s.loads.Serving()),
+	)
+	b = info.Append(s.snap.AppendInfo(b),
+		"rdb_last_load_keys_expired", loadExpired,
+		"rdb_last_load_keys_loaded", loadedKeys,
+	)
+	b = info.Append(s.aof.AppendInfo(b),
+		"aof_last_cow_size", 0,
+		"module_fork_in_progress", 0,
+		"module_fork_last_cow_size", 0,
+	)
+	if state := s.restores.State(); state != "" {
+		b = info.Append(b, "vedette_restore_state", state)
+	}
+	if s.restores.Importing() {
+		b = info.Append(b, "vedette_importing", 1)
+	}
+	if s.missing.File != "" {
+		b = info.Append(b, "vedette_started_without", s.missing.File)
+	}
+	if s.cluster != nil && s.cluster.FileFails() {
+		b = info.Append(b, "nodes_conf_last_write_status", info.Status(false))
+	}
+	if faults := s.disk.Files.Faults(); faults != "" {
+		b = info.Append(b, "vedette_file_faults", faults)
+	}
+	b = s.noLoss.AppendDurabilityInfo(b)
+	b = s.disk.AppendInfo(b, s.aof.Pending())
+	if s.cfg.AppendOnly {
+		b = s.aof.AppendSizes(b)
+	}
+	return s.loads.AppendInfo(b)
+}
+
+// appendLineageInfo appends the INFO replication fields that sentinels use to assess this server's
+// dataset.
+func (s *Server) appendLineageInfo(b []byte) []byte {
+	b = info.Append(b, lineage.InfoField, s.repl.Stream().Dataset().String())
+	b = info.Append(b, "vedette_has_data", bit.Of(!s.isEmpty()))
+	if n := s.indexes.Building(); n > 0 {
+		b = info.Append(b, "vedette_indexes_building", n)
+	}
+	if err := s.refusal(admission.Readiness); err != nil {
+		b = info.Append(b, "vedette_not_ready", err.Error())
+	}
+	if s.shutdown.HandingOver() {
+		b = info.Append(b, "vedette_handover", 1)
+	}
+	if s.cfg.ClusterEnabled {
+		b = s.repl.AppendWaitingReplicas(b)
+	} else {
+		b = s.repl.AppendGuardInfo(b)
+	}
+	return s.gate.AppendInfo(b)
 }

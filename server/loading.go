@@ -1,10 +1,8 @@
 package server
 
 import (
-	"context"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -15,6 +13,7 @@ import (
 	"github.com/vedette-ha/vedette/server/command"
 	"github.com/vedette-ha/vedette/server/config"
 	"github.com/vedette-ha/vedette/server/internal/loading"
+	"github.com/vedette-ha/vedette/server/internal/snapshot"
 	"github.com/vedette-ha/vedette/server/keyspace"
 	"github.com/vedette-ha/vedette/server/loader"
 	"github.com/vedette-ha/vedette/server/persist/aof"
@@ -34,7 +33,7 @@ func (h loadHost) Settings() loader.Settings {
 		Now:          s.loop.TurnWall,
 		SkipChecksum: !s.cfg.RDBChecksum || s.debug.skipChecksums,
 		Truncated:    s.cfg.AOFLoadTruncated,
-		KeyDelay:     keyDelay(s.cfg.KeyLoadDelay),
+		KeyDelay:     snapshot.KeyDelay(s.cfg.KeyLoadDelay),
 	}
 }
 
@@ -83,7 +82,7 @@ func (s *Server) failAtStart(err error) {
 // are served in the meantime. If loading fails, the server exits and leaves the files untouched.
 func (s *Server) loadAtStart(ready func()) {
 	if !s.cfg.AppendOnly {
-		s.loadSnapshotAtStart(ready)
+		s.loadSnapshotAtStart(func(string) { ready() })
 		return
 	}
 	switch parts, reopen, err := s.aof.Find(); {
@@ -93,8 +92,8 @@ func (s *Server) loadAtStart(ready func()) {
 		s.loadAOF(parts, reopen, ready)
 	default:
 		s.missing.InsteadOfAppended()
-		s.loadSnapshotAtStart(func() {
-			if err := s.aof.Found(s.save.loadedFrom); err != nil {
+		s.loadSnapshotAtStart(func(path string) {
+			if err := s.aof.Found(path); err != nil {
 				s.failAtStart(fmt.Errorf("create the AOF: %w", err))
 				return
 			}
@@ -116,8 +115,7 @@ func (s *Server) loadAOF(parts []loader.Part, reopen func(cut *aof.Error) error,
 			return
 		}
 		s.logTruncation(l.Cut, parts)
-		s.noLoss.loadedAOF = l.Trail.Dataset.Known()
-		s.restoreHistory(&l)
+		s.restoreHistory(&l, true)
 		if l.Keys == 0 && p.ran == 0 {
 			s.missing.EmptyAppended()
 		}
@@ -141,18 +139,17 @@ func (s *Server) logTruncation(cut *aof.Error, parts []loader.Part) {
 	s.log.Warn().Msgf("AOF %s loaded anyway because aof-load-truncated is enabled", name)
 }
 
-// loadSnapshotAtStart loads the RDB file, if it exists, and then calls ready.
-func (s *Server) loadSnapshotAtStart(ready func()) {
+// loadSnapshotAtStart loads the RDB file, if it exists, and then calls ready with its path, or "".
+func (s *Server) loadSnapshotAtStart(ready func(path string)) {
 	// A restarted master that awaits confirmation of its role (the startup gate) may turn out to be a
 	// replica, so it expires nothing until then.
-	gated := s.marker.found || s.cluster != nil && s.cluster.StartsGated()
-	o := loader.Source{Path: s.rdbPath(), KeepExpired: !s.cfg.ReplicaOf.IsZero() || gated}
+	o := loader.Source{Path: s.cfg.RDBPath(), KeepExpired: !s.cfg.ReplicaOf.IsZero() || s.gate.WillClose()}
 	if !o.KeepExpired {
 		o.CollectDels = int(min(s.cfg.ReplBacklogSize, maxCollectedDels))
 	}
 	if _, err := os.Stat(o.Path); errors.Is(err, fs.ErrNotExist) {
 		s.missing.NoFile()
-		ready()
+		ready("")
 		return
 	}
 	if !s.cfg.ReplicaOf.IsZero() { // never report the master role, even while loading
@@ -163,54 +160,21 @@ func (s *Server) loadSnapshotAtStart(ready func()) {
 			s.failAtStart(err)
 			return
 		}
-		s.save.loadedFrom = o.Path
 		s.log.Info().Msgf("DB loaded from disk: %.3f seconds", l.Took.Seconds())
-		s.restoreHistory(&l)
-		ready()
+		s.restoreHistory(&l, false)
+		ready(o.Path)
 	})
 }
 
-// restoreHistory restores the replication ID and offset from the loaded data, so that both masters and
-// replicas can partially resync after a restart.
-func (s *Server) restoreHistory(l *loading.Result) {
-	s.noLoss.loaded = replPosition{replication.ReplID(l.At.ID), replication.Offset(l.At.Offset)}
-	asMaster := s.cfg.ReplicaOf.IsZero()
-	stream, recorded := s.repl.Stream(), l.Trail.Dataset
-	switch {
-	case l.At.ID == "" || l.At.Offset < 0 || asMaster && l.Expired > len(l.Dels):
-		if recorded.Known() {
-			stream.RestoreAtLeast(recorded, l.Trail.Extra)
-		}
-		return
-	case recorded.Chain.ID() == l.At.ID && recorded.Offset == l.At.Offset:
-		stream.RestoreDataset(recorded, asMaster)
-	default:
-		stream.Restore(replication.ReplID(l.At.ID), replication.Offset(l.At.Offset), asMaster)
-	}
-	// A restarted master whose role is unconfirmed also needs the stream's selected database: it may be
-	// demoted and resync from this position.
-	s.link.RestoreDB(l.At.DB, l.StreamDB)
-	if !asMaster {
-		stream.SetDB(l.At.DB)
-		s.restoredHistory = true
+// restoreHistory continues the replication history of the loaded data.
+func (s *Server) restoreHistory(l *loading.Result, fromAOF bool) {
+	if !s.replicator.RestoreHistory(l, fromAOF) {
 		return
 	}
 	for _, e := range l.Dels { // replicas still have the keys that expired during the downtime
 		s.Effect(e.DB, s.expireCommand(), e.Key)
 		s.flushEffects()
 	}
-}
-
-// verifySnapshot validates a received RDB file before the current dataset is discarded. It runs on the
-// goroutine of a replication attempt.
-func (s *Server) verifySnapshot(ctx context.Context, path string) error {
-	// The number of databases never changes, so it is safe to read outside the event loop.
-	return loader.Verify(ctx, path, s.usableDatabases())
-}
-
-// precheckSnapshot is like verifySnapshot for a snapshot that is still arriving.
-func (s *Server) precheckSnapshot(ctx context.Context, snapshot io.Reader) error {
-	return loader.Precheck(ctx, snapshot, s.usableDatabases())
 }
 
 // loadReplica loads the master's verified snapshot and calls done. By default it flushes the dataset
@@ -303,7 +267,7 @@ func (p *player) Selected() *keyspace.DB { return p.c.ctx.DB }
 
 func (p *player) Spared(commands, elements int) {
 	p.ran += commands
-	p.s.dirty += elements
+	p.s.snap.Changes += elements
 }
 
 func (p *player) Run(args [][]byte) error {
@@ -349,7 +313,7 @@ func (p *player) Execute(cmd *command.Command, args [][]byte) error {
 	s.replaying = true
 	err := cmd.Run(ctx)
 	s.replaying = false
-	s.dirty += ctx.Dirty() // these changes are not in the RDB file yet
+	s.snap.Changes += ctx.Dirty() // these changes are not in the RDB file yet
 	s.reclaimScratch(ctx)
 	if err == nil && len(p.c.out.Buf) > 0 && p.c.out.Buf[0] == '-' {
 		err = errors.New(strings.TrimSpace(string(p.c.out.Buf)))

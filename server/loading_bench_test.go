@@ -43,7 +43,7 @@ func BenchmarkLoading(b *testing.B) {
 		}
 	}
 	load(b, commands("commands"))
-	if err := s.saveNow(); err != nil {
+	if err := s.snap.SaveNow(); err != nil {
 		b.Fatal(err)
 	}
 	file, err := os.Create(path("rewritten"))
@@ -51,14 +51,14 @@ func BenchmarkLoading(b *testing.B) {
 		b.Fatal(err)
 	}
 	defer file.Close()
-	err = s.encodeNow(false, func(enc *persist.Encoder) error {
+	err = s.snap.EncodeNow(func(enc *persist.Encoder) error {
 		return aof.WriteCommands(file, func(w io.Writer) error { return enc.Run(b.Context(), w) })
 	})
 	if err != nil {
 		b.Fatal(err)
 	}
 	for name, o := range map[string]loader.Source{
-		"commands": commands("commands"), "rewritten": commands("rewritten"), "snapshot": {Path: s.rdbPath()},
+		"commands": commands("commands"), "rewritten": commands("rewritten"), "snapshot": {Path: s.cfg.RDBPath()},
 	} {
 		b.Run(name, func(b *testing.B) {
 			for b.Loop() {

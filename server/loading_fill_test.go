@@ -104,7 +104,7 @@ func valuesOf(t *testing.T, s *Server, commands []byte) (values map[string]strin
 	}
 	s.startIteration()
 	s.dropData()
-	before := s.dirty
+	before := s.snap.Changes
 	parts := []loader.Part{{Disk: aof.Disk{}, Path: path, Name: "commands", Last: true}}
 	if err := s.loadNow(loader.Source{Path: s.cfg.Dir, KeepExpired: true, AppendOnly: parts}); err != nil {
 		t.Fatal(err)
@@ -118,7 +118,7 @@ func valuesOf(t *testing.T, s *Server, commands []byte) (values map[string]strin
 			values[string(e.Key())] = fmt.Sprintf("%v %x %x", v.Encoding, d, v.Bytes)
 		})
 		if cursor == 0 {
-			return values, s.dirty - before
+			return values, s.snap.Changes - before
 		}
 	}
 }

@@ -55,7 +55,8 @@ func (s *Server) runEventLoop(ctx context.Context) error {
 		s.adjustIOThreads(now)
 		end = now
 		if ctx.Err() != nil {
-			s.shutdownBySignal(context.Cause(ctx))
+			s.scripts.shutdownSignaled.Store(false)
+			s.shutdown.Signal(context.Cause(ctx))
 		}
 	}
 	return s.stopErr
@@ -68,20 +69,20 @@ func (s *Server) finishIteration() {
 	s.resumeYielded() // executes commands, so it precedes the remaining steps
 	s.resumeWriters() // likewise
 	s.heartbeats.vitals.SetCommand(nil)
-	s.loop.RunTimers()  // before output, so that timer output is sent in this iteration
-	s.loads.Step()      // before replication, which waits for the load to finish
-	s.stepReplication() // before output: decides what each replica is sent
-	s.stepCluster()     // after replication: advertises the replication offset
-	s.keyWaits.Serve()  // after every step that can unblock commands
-	s.indexes.Step()    // after the steps that modify keys
-	s.stepSliced()      // after indexing, so that queries see the changes
-	s.stepSnapshot()    // after commands, so that this iteration's requests share a snapshot
-	s.stepEviction()    // the last step that modifies keys
-	s.sendBroadcasts()  // after eviction, so that invalidations cover every change
-	s.commitChanges()   // after the last step that modifies keys
+	s.loop.RunTimers()           // before output, so that timer output is sent in this iteration
+	s.loads.Step()               // before replication, which waits for the load to finish
+	s.stepReplication()          // before output: decides what each replica is sent
+	s.stepCluster()              // after replication: advertises the replication offset
+	s.keyWaits.Serve()           // after every step that can unblock commands
+	s.indexes.Step()             // after the steps that modify keys
+	s.stepSliced()               // after indexing, so that queries see the changes
+	s.snap.Step(s.lastIteration) // after commands, so that this iteration's requests share a snapshot
+	s.stepEviction()             // the last step that modifies keys
+	s.sendBroadcasts()           // after eviction, so that invalidations cover every change
+	s.commitChanges()            // after the last step that modifies keys
 	// After the last read command: requests the replica ACKs that prove this server was still the
 	// master.
-	s.noLoss.step()
+	s.stepNoLoss()
 	s.flushBeforeFsync()
 	s.aof.Step()       // before output: writes reach the AOF before their replies are sent
 	s.closeScheduled() // before output: sessions about to close are sent nothing
@@ -112,7 +113,7 @@ func (s *Server) adjustIOThreads(now time.Duration) {
 
 // pollTimeout returns how long the poller may block. It is zero while work is pending.
 func (s *Server) pollTimeout() time.Duration {
-	if s.snap.scanning() || s.loads.Busy() || len(s.resumed) > 0 || len(s.yielded) > 0 || len(s.accepted) > 0 ||
+	if s.snap.Scanning() || s.loads.Busy() || len(s.resumed) > 0 || len(s.yielded) > 0 || len(s.accepted) > 0 ||
 		len(s.sched.queue) > 0 || s.mayResumeWriters() || s.evicting.pending || s.indexes.Busy() || s.hasSlicedWork() {
 		return 0
 	}

@@ -22,8 +22,7 @@ func (h migrateHost) PauseWrites() {
 func (h migrateHost) ResumeWrites() { h.s.paused.End(pauses.Migrate) }
 
 func (h migrateHost) NeedsConfirmation() bool {
-	n := &h.s.noLoss
-	return n.isMaster && !n.alone && !h.s.repl.LocalReads()
+	return h.s.noLoss.Replicated() && !h.s.repl.LocalReads()
 }
 
 // confirmationPollInterval is how often a MIGRATE checks whether the replicas have acknowledged.
@@ -31,20 +30,19 @@ const confirmationPollInterval = time.Millisecond
 
 // Confirm uses a read barrier: an ACK for a later offset proves that this server was still the master.
 func (h migrateHost) Confirm(done func(error)) {
-	s, n := h.s, &h.s.noLoss
+	s, n := h.s, h.s.noLoss
 	at, deadline := s.repl.Stream().Offset(), s.loop.Mono()+time.Duration(s.cfg.NoLossTimeout)*time.Millisecond
 	var check func()
 	check = func() {
 		switch {
-		case !n.isMaster || n.rejecting || s.loop.Mono() >= deadline:
+		case !n.IsMaster() || n.Conditions() != 0 || s.loop.Mono() >= deadline:
 			done(admission.ErrUnconfirmed)
 			return
-		case n.confirmedOffset() > at:
+		case n.ConfirmedOffset() > at:
 			done(nil)
 			return
 		case s.repl.Stream().Offset() == at:
-			s.repl.RequestAcks()
-			s.wakeReplicas()
+			s.replicator.RequestAcks()
 		}
 		s.loop.After(confirmationPollInterval, check)
 	}

@@ -30,12 +30,11 @@ func (s *Server) runProbe(c *session) string {
 	}
 	if t := &s.requests; s.loop.TurnMono-t.probedAt >= minProbeInterval {
 		t.probedAt = s.loop.TurnMono
-		s.repl.RequestAcks()
-		s.wakeReplicas()
+		s.replicator.RequestAcks()
 		t.follow(timedRequest{Sample: traffic.Sample{Kind: info.Write}, c: c, replyEnd: c.outputPosition() + 1, at: s.cmdMono, probe: true})
 	}
 	c.Wrote()
-	c.accessedKeys = s.noLoss.isMaster
+	c.accessedKeys = s.noLoss.IsMaster()
 	if s.onlyAdminMayWrite() {
 		return proxymsg.ProbeReadOnly
 	}

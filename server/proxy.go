@@ -3,7 +3,6 @@ package server
 import (
 	"net/netip"
 
-	"github.com/vedette-ha/vedette/internal/encoding/rdb"
 	"github.com/vedette-ha/vedette/internal/failpoint"
 	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/internal/resp"
@@ -13,7 +12,6 @@ import (
 	"github.com/vedette-ha/vedette/server/config"
 	"github.com/vedette-ha/vedette/server/internal/admission"
 	"github.com/vedette-ha/vedette/server/internal/proxied"
-	"github.com/vedette-ha/vedette/server/persist"
 )
 
 // proxyHost adapts the server to proxied.Host.
@@ -91,7 +89,7 @@ func (s *Server) writeResumption(c *session, tableID resume.ID, first uint64, ge
 	c.out.Array(5)
 	c.out.Bulk(r.Table[:])
 	c.out.BulkString(s.runID)
-	c.out.Int(int64(bit.Of(s.noLoss.isMaster && !s.noLoss.alone)))
+	c.out.Int(int64(bit.Of(s.noLoss.Replicated())))
 	c.out.Int(int64(r.Next))
 	if r.Known {
 		c.out.Bulk(r.Replies)
@@ -109,11 +107,11 @@ func (s *Server) writeResumption(c *session, tableID resume.ID, first uint64, ge
 	} else if s.dependencyIsConfirmed() {
 		return nil
 	}
-	c.accessedKeys = s.noLoss.isMaster && !failpoint.Enabled(failpoint.ResumeNotHeld)
+	c.accessedKeys = s.noLoss.IsMaster() && !failpoint.Enabled(failpoint.ResumeNotHeld)
 	if c.accessedKeys && generation > 1 {
 		// Treat this as a read that replicas must confirm: a deposed master must not tell the proxy
 		// that a request was not executed.
-		s.noLoss.lastRead = s.repl.Stream().Offset()
+		s.noLoss.NoteRead()
 	}
 	return nil
 }
@@ -252,17 +250,4 @@ func (s *Server) handleStreamMessage(message []byte) {
 // ranTableMessage reports whether the session's last command only updated the table of proxy sessions.
 func (c *session) ranTableMessage() bool {
 	return c.lastCmd.Name == "PING" && len(c.ctx.Args) == 2 && resume.IsMessage(c.ctx.Args[1])
-}
-
-// datasetAux returns the RDB aux fields that belong to the dataset: those of indexAux, the import
-// marker, and the table of proxy sessions.
-func (s *Server) datasetAux() []persist.Aux {
-	aux := s.indexAux()
-	if s.restores.Importing() { // under the key of the sessions, because a restored backup must have neither
-		aux = append(aux, persist.Aux{Key: rdb.AuxSessions, Value: string(resp.AppendCommand(nil, pingName, s.restores.MarkerMessage()))})
-	}
-	for message := range s.proxies.Snapshot() {
-		aux = append(aux, persist.Aux{Key: rdb.AuxSessions, Value: string(resp.AppendCommand(nil, pingName, message))})
-	}
-	return aux
 }

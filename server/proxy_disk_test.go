@@ -1,6 +1,7 @@
 package server
 
 import (
+	"bytes"
 	"fmt"
 	"strings"
 	"sync/atomic"
@@ -59,7 +60,10 @@ func TestProxySessionOutlivesAFailingDisk(t *testing.T) {
 func TestFailingDiskSparesKeylessReplies(t *testing.T) {
 	s := newDirectSession(t).srv
 	c := s.newSession()
-	s.noLoss.isMaster, s.pendingOut = true, []*session{c}
+	lead := fmt.Appendf(nil, "LEAD 1 %s 1 0 500 confirm 127.0.0.1:1=%[1]s", s.repl.Possession().Copy)
+	mustSucceed(t, s.repl.NoLoss(bytes.Fields(lead), s.loop.Now()))
+	s.replicator.Apply()
+	s.pendingOut = []*session{c}
 	if (aofHost{s}).DropWaiting(); c.closed {
 		t.Error("a client that has accessed no key was disconnected")
 	}

@@ -104,3 +104,8 @@ func (s *Server) deliver(c *session, m frontend.Message) {
 	m.Write(o)
 	s.pushed(c, o)
 }
+
+// notifySentinels publishes a note on the hello channel, and returns the number of receivers.
+func (s *Server) notifySentinels(note string) int {
+	return s.pubsub.Publish([]byte(frontend.HelloChannel), []byte(note))
+}

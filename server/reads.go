@@ -24,7 +24,7 @@ type keyChanges struct {
 func (s *Server) commitChanges() {
 	k, stream := &s.changes, s.repl.Stream()
 	switch {
-	case !s.noLoss.isMaster && !s.aof.SyncsAlways(), s.loads.Active(), s.restores.Running():
+	case !s.noLoss.IsMaster() && !s.aof.SyncsAlways(), s.loads.Active(), s.restores.Running():
 		k.table = nil
 		s.space.StopTrackingChanges()
 		return
@@ -92,7 +92,7 @@ func (s *Server) beginCall(c *session, cmd *command.Command) {
 // everything that it depends on.
 func (s *Server) dependencyIsConfirmed() bool {
 	table := s.changes.table
-	return table != nil && replication.Offset(table.Dependency()) <= s.noLoss.confirmedOffset()
+	return table != nil && replication.Offset(table.Dependency()) <= s.noLoss.ConfirmedOffset()
 }
 
 // outputPosition returns the number of bytes of output that c has ever produced.
@@ -103,7 +103,7 @@ func (c *session) outputPosition() uint64 { return c.netOut + uint64(c.pendingBy
 func (c *session) noteReply(cmd *command.Command, from uint64) {
 	at := c.srv.changes.table.Dependency()
 	if at != keyspace.Uncommitted && c.noteIndependentReply(from, replication.Offset(at)) && (cmd.Has(command.ReadOnly) || cmd.Name == "EXEC") {
-		c.srv.noLoss.keyReads = c.srv.noLoss.isMaster
+		c.srv.noLoss.NoteKeyRead()
 		c.srv.aof.NoteRead()
 	}
 }
@@ -134,7 +134,7 @@ func (s *Server) keyReadsAwait(c *session) (await held.Point, ok bool) {
 	}
 	// A reply also implies the client's earlier writes, whose replies CLIENT REPLY may have suppressed.
 	at = min(max(at, c.written.At), s.repl.Stream().Offset())
-	return held.Point{Place: appendonly.Place{At: at, Inserted: s.aof.Inserted}, Seen: s.noLoss.readBarrier()}, true
+	return held.Point{Place: appendonly.Place{At: at, Inserted: s.aof.Inserted}, Seen: s.noLoss.ReadBarrier()}, true
 }
 
 // flushBeforeFsync sends the output that need not wait for the fsync that may now block the event loop:

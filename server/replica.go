@@ -1,66 +1,44 @@
 package server
 
 import (
-	"cmp"
 	"context"
 	"errors"
-	"math"
+	"io"
 	"net"
 	"os"
-	"sync/atomic"
-	"time"
 
 	"github.com/vedette-ha/vedette/internal/encoding/rdb"
 	"github.com/vedette-ha/vedette/internal/netpoll"
 	"github.com/vedette-ha/vedette/replication"
-	"github.com/vedette-ha/vedette/server/config"
 	"github.com/vedette-ha/vedette/server/internal/admission"
-	"github.com/vedette-ha/vedette/server/internal/beats"
 	"github.com/vedette-ha/vedette/server/internal/compat"
-	"github.com/vedette-ha/vedette/server/internal/masterlink"
-	"github.com/vedette-ha/vedette/server/internal/pauses"
+	"github.com/vedette-ha/vedette/server/internal/replicator"
+	"github.com/vedette-ha/vedette/server/loader"
 )
-
-// replicationState connects the event loop to replication.Node. The Node is a state machine that emits
-// actions, and this file executes them.
-type replicationState struct {
-	compat *compat.Checker
-	repl   *replication.Node
-	woken  atomic.Bool // snapshot data is ready to send to replicas
-
-	// restoredHistory is set if the replication ID and offset were loaded with the dataset, which
-	// allows a partial resync.
-	restoredHistory bool
-
-	link   *masterlink.Link
-	master *session // the connection to the master; nil if disconnected
-
-	gate   gate
-	marker marker
-}
 
 // replicaVersion is announced with REPLCONF version. Only a Valkey master acts on it: replicas from
 // 9.0.0 on get Valkey's own RDB format, which it needs to send field TTLs.
 const replicaVersion = "9.0.0"
 
 func (s *Server) initReplication() {
+	databases := s.usableDatabases()
 	var masterNode, nodeID func() string
 	if s.cfg.ClusterEnabled {
 		masterNode, nodeID = s.masterNode, func() string { return s.cluster.Myself().ID }
 	}
-	s.repl = replication.NewNode(s.replicationConfig(), replication.Options{
-		Source:   syncSource{s},
-		Preempt:  s.preemptSnapshot,
-		Log:      s.replicationLog,
+	s.repl = replication.NewNode(replicator.Config(s.cfg), replication.Options{
+		Source:   &s.snap,
+		Preempt:  s.snap.Preempt,
+		Log:      replicator.Log(&s.log),
 		Trusts:   countsForWait,
 		Frozen:   func() bool { return !s.allows(admission.Control) },
-		Wake:     s.wakeFromTransfer,
+		Wake:     func() { s.replicator.Wake() },
 		PID:      os.Getpid(),
 		Version:  replicaVersion,
 		Dial:     s.dialMaster,
-		Verify:   s.verifySnapshot,
-		Precheck: s.precheckSnapshot,
-		Rescue:   s.rescue,
+		Verify:   func(ctx context.Context, path string) error { return loader.Verify(ctx, path, databases) },
+		Precheck: func(ctx context.Context, r io.Reader) error { return loader.Precheck(ctx, r, databases) },
+		Rescue:   s.snap.Rescue,
 		Empty:    s.isEmpty,
 		AOFOffset: func() (replication.Offset, bool) {
 			return s.aof.Synced()
@@ -86,154 +64,24 @@ func (h compatHost) Dial(ctx context.Context, network, addr string) (net.Conn, e
 // countsForWait reports whether a replica's ACKs can be trusted.
 func countsForWait(r *replication.Replica) bool { return r.Owner.(*session).foreign.Trusted() }
 
-// replicaAddress returns the address that this server announces to its master. With an empty ip, the
-// master uses the connection's source address.
-func replicaAddress(c *config.Config) (ip string, port int) {
-	port, clusterPort := c.Port, c.ClusterAnnouncePort
-	if port == 0 || c.TLS.Replication && c.TLSPort > 0 {
-		port, clusterPort = c.TLSPort, c.ClusterAnnounceTLSPort
-	}
-	// Sentinels also learn a cluster node's address from the cluster, and would monitor both.
-	if c.ReplicaAnnounceIP == "" && c.ClusterEnabled && c.ClusterAnnounceIP != "" {
-		return c.ClusterAnnounceIP, cmp.Or(c.ReplicaAnnouncePort, clusterPort, port)
-	}
-	return c.ReplicaAnnounceIP, cmp.Or(c.ReplicaAnnouncePort, port)
-}
-
-// replicationConfig extracts the replication settings from the configuration.
-func (s *Server) replicationConfig() replication.Config {
-	c := s.cfg
-	seconds := func(n int) time.Duration { return time.Duration(n) * time.Second }
-	out := c.ClientOutputBufferLimits[classReplica]
-	ip, port := replicaAddress(c)
-	gateTimeout := time.Duration(c.StartupGateTimeout) * time.Millisecond
-	if c.StartupGate == config.GateNo {
-		gateTimeout = 0
-	}
-	return replication.Config{
-		GateTimeout:         gateTimeout,
-		Durable:             volatileSetting(c) == "",
-		BacklogSize:         c.ReplBacklogSize,
-		BacklogTTL:          time.Duration(min(c.ReplBacklogTTL, math.MaxInt64/int64(time.Second))) * time.Second,
-		Timeout:             seconds(c.ReplTimeout),
-		PingPeriod:          seconds(c.ReplPingPeriod),
-		PingFirst:           c.ClusterEnabled,
-		Diskless:            c.ReplDisklessSync,
-		DisklessDelay:       seconds(c.ReplDisklessSyncDelay),
-		DisklessMaxReplicas: c.ReplDisklessSyncMaxReplicas,
-		Output: replication.OutputLimit{Hard: int64(out.Hard), Soft: int64(out.Soft),
-			SoftFor: time.Duration(out.SoftSeconds) * time.Second},
-		FlowControl:  c.ReplFlowControl,
-		ValkeyFiles:  c.ValkeyFieldTTLs,
-		MinReplicas:  c.MinReplicasToWrite,
-		MaxLag:       seconds(c.MinReplicasMaxLag),
-		MasterUser:   c.MasterUser,
-		MasterAuth:   c.MasterAuth,
-		MasterFormer: c.MasterAuthFormer,
-		AnnounceIP:   ip,
-		AnnouncePort: port,
-		Dir:          c.Dir,
-		Priority:     c.ReplicaPriority,
-		ReadOnly:     c.ReplicaReadOnly,
-		Announced:    c.ReplicaAnnounced,
-	}
-}
-
-// replicationLog logs a message for package replication. It is also called from connection goroutines.
-func (s *Server) replicationLog(level replication.Level, text string) {
-	switch level {
-	case replication.Warning:
-		s.log.Warn().Msg(text)
-	case replication.Notice:
-		s.log.Info().Msg(text)
-	default:
-		s.log.Debug().Msg(text)
-	}
-}
-
-// startReplication restores the replication state and connects to the configured master, if any.
-func (s *Server) startReplication() {
-	s.loop.Every(func() time.Duration { return replicationPeriod }, s.replicationTick)
-	s.noLoss.restore()
-	s.resumeMonitored()
-	s.closeGateAtStart()
-	if m := s.cfg.ReplicaOf; !m.IsZero() {
-		s.repl.FollowAtStart(m.Host, m.Port, s.restoredHistory, s.loop.Now())
-		s.applyReplActions()
-	}
-}
-
-// replicationPeriod is the tick interval at which replication.Node checks its timeouts.
-const replicationPeriod = 100 * time.Millisecond
-
-func (s *Server) replicationTick() {
-	for _, r := range s.repl.Replicas() {
-		if stats, ok := tcpStats(r.Owner.(*session).conn.FD()); ok {
-			s.repl.SampleTCP(r, stats, s.loop.Now())
-		}
-	}
-	s.noLoss.refresh()
-	s.updateMarker()
-	s.repl.Tick(s.loop.Now())
-	s.heartbeats.vitals.SetReplicas(beats.Replicas{Awaits: s.repl.AwaitedAcks(), Syncs: s.repl.Syncs()})
-	s.applyReplActions()
-}
-
-// stepReplication runs once per event-loop iteration. It handles ACK requests, advances the replication
-// state machine and queues replica output.
+// stepReplication runs once per event-loop iteration.
 func (s *Server) stepReplication() {
 	s.compat.DropOutdated()
-	if s.woken.CompareAndSwap(true, false) {
-		s.wakeReplicas()
-	}
 	if s.allows(admission.Notice) && s.acks.TakeRequest() {
-		s.repl.RequestAcks()
-		s.wakeReplicas()
+		s.replicator.RequestAcks()
 	}
-	s.link.SendDueAck()
-	s.link.WatchMaster(s.master != nil && s.master.readPaused)
-	s.repl.Turn(s.loop.Now())
-	s.applyReplActions()
+	s.replicator.Step(s.master != nil && s.master.readPaused)
 }
 
-// applyReplActions executes the pending actions of replication.Node.
-func (s *Server) applyReplActions() {
-	for _, a := range s.repl.Take() {
-		switch a := a.(type) {
-		case replication.Connect:
-			s.link.Connect(a.Attempt)
-		case replication.Cancel:
-			s.link.Cancel(a.Attempt)
-		case replication.OpenMaster:
-			s.openMaster(a.Link)
-		case replication.CloseMaster:
-			s.closeMaster()
-		case replication.SendAck:
-			s.sendAck(a.Bytes)
-		case replication.Load:
-			s.link.Load(a.Full)
-		case replication.CloseReplica:
-			s.closeReplica(a.Replica)
-		case replication.PauseWrites:
-			s.paused.Writes(pauses.Failover)
-		case replication.ResumeWrites:
-			s.failoverEnded()
-		case replication.RoleChanged:
-			s.roleChanged(a.Master)
-		case replication.TermChanged:
-			s.noLoss.refresh()
-		case replication.GateChanged:
-			s.gateChanged()
-		case replication.Deposed:
-			s.noLoss.deposed()
-		}
-	}
-	s.wakePending()
-}
+// replicatorHost adapts the server to replicator.Host.
+type replicatorHost struct{ s *Server }
 
-// roleChanged handles a promotion or demotion.
-func (s *Server) roleChanged(master bool) {
-	s.updateReplicaOfConfig()
+func (h replicatorHost) WakeReplicas()                     { h.s.wakeReplicas() }
+func (replicatorHost) SocketOf(r *replication.Replica) int { return r.Owner.(*session).conn.FD() }
+
+// RoleChanged handles a promotion or demotion.
+func (h replicatorHost) RoleChanged(master bool) {
+	s := h.s
 	if s.onRoleChange != nil {
 		s.onRoleChange(!master)
 	}
@@ -248,13 +96,6 @@ func (s *Server) roleChanged(master bool) {
 		s.localExpires = nil // a master's expire cycle covers these keys
 		s.link.ResumeAOF()
 	}
-}
-
-// updateReplicaOfConfig stores the current master in the configuration, for CONFIG GET and CONFIG
-// REWRITE.
-func (s *Server) updateReplicaOfConfig() {
-	host, port := s.repl.Master()
-	s.cfg.ReplicaOf = config.Endpoint{Host: host, Port: port}
 }
 
 func (s *Server) isReplica() bool { return !s.repl.IsMaster() }
@@ -274,7 +115,7 @@ func (s *Server) replicationClosed(c *session) {
 	if r := c.replica; r != nil {
 		c.replica = nil
 		s.repl.Disconnected(r, s.loop.Now())
-		s.dropUnwantedSnapshot()
+		s.snap.DropUnwanted()
 	}
 	if c == s.master {
 		s.forgetMaster()
@@ -283,18 +124,11 @@ func (s *Server) replicationClosed(c *session) {
 	}
 }
 
-// closeReplica closes the session of a replica that replication.Node has dropped.
-func (s *Server) closeReplica(r *replication.Replica) {
+// CloseReplica closes the session of a replica that replication.Node has dropped.
+func (h replicatorHost) CloseReplica(r *replication.Replica) {
 	c := r.Owner.(*session)
 	c.replica = nil
 	c.close(closeReplication)
-}
-
-// wakeFromTransfer signals that snapshot data is ready. The event loop itself may call it, so it must
-// not block on the loop's inbox.
-func (s *Server) wakeFromTransfer() {
-	s.woken.Store(true)
-	s.loop.Poller.Wake()
 }
 
 // wakeReplicas schedules a flush of all replicas and observers at the end of this event-loop iteration.
@@ -303,16 +137,6 @@ func (s *Server) wakeReplicas() {
 		if c := r.Owner.(*session); !c.outQueued && !c.wantWrite {
 			c.outQueued = true
 			s.pendingOut = append(s.pendingOut, c)
-		}
-	}
-}
-
-// wakePending calls wakeReplicas if any replica has unsent data.
-func (s *Server) wakePending() {
-	for _, r := range s.repl.Consumers() {
-		if len(r.Next()) > 0 {
-			s.wakeReplicas()
-			return
 		}
 	}
 }
@@ -336,7 +160,7 @@ func (c *session) flushStream() bool {
 		p := c.replica.Next()
 		if len(p) == 0 {
 			if syncing {
-				c.srv.completeSync()
+				c.srv.replicator.CompleteSync()
 			}
 			return !c.closed
 		}
@@ -355,11 +179,4 @@ func (c *session) flushStream() bool {
 	}
 	c.setWantWrite(true)
 	return false
-}
-
-// completeSync advances a replica's state as soon as its snapshot is sent, because its ACK may arrive
-// before the next stepReplication. The resulting actions are deferred, since output is being flushed.
-func (s *Server) completeSync() {
-	s.repl.Turn(s.loop.Now())
-	s.loop.After(0, s.applyReplActions)
 }

@@ -11,31 +11,12 @@ func (s *Server) replicationCommands() []command.Row {
 		{Name: "REPLICAOF", Run: s.notInCluster("ERR REPLICAOF not allowed in cluster mode.", s.cmdReplicaof)},
 		{Name: "SLAVEOF", Run: s.notInCluster("ERR REPLICAOF not allowed in cluster mode.", s.cmdReplicaof)},
 		{Name: "FAILOVER", Run: s.notInCluster("ERR FAILOVER not allowed in cluster mode. Use CLUSTER FAILOVER command instead.", s.cmdFailover)},
-		{Name: "ROLE", Run: s.cmdRole},
+		{Name: "ROLE", Run: s.replicator.Role},
 		{Name: "PSYNC", Run: s.cmdSync},
 		{Name: "SYNC", Run: s.cmdSync},
 		{Name: "REPLCONF", Run: s.cmdReplconf},
 		{Name: "NOLOSS", Run: s.cmdNoLoss},
 	}...)
-}
-
-// REPLICAOF host port | NO ONE | GUARD replid|HOLD|OFF
-func (s *Server) cmdReplicaof(ctx *command.Ctx) error {
-	c := sessionOf(ctx)
-	if s.repl.Loads() {
-		return resp.ErrLoading
-	}
-	status, err := s.repl.Replicaof(ctx.Args[1:], c.class == classReplica,
-		string(c.describe(nil)), s.loop.Now())
-	if err != nil {
-		return err
-	}
-	s.updateReplicaOfConfig()
-	s.updateMarker()
-	s.finishHandover()
-	s.applyReplActions()
-	ctx.Out.Status(status)
-	return nil
 }
 
 // FAILOVER [TO host port [FORCE]] [ABORT] [TIMEOUT milliseconds]
@@ -44,17 +25,11 @@ func (s *Server) cmdFailover(ctx *command.Ctx) error {
 	if c := sessionOf(ctx); err == nil && s.repl.FailoverState() != replication.NoFailover {
 		s.demotion.requester, s.demotion.bySentinel = c.id, c.sentinel
 	}
-	s.applyReplActions()
+	s.replicator.Apply()
 	if err != nil {
 		return err
 	}
 	ctx.Out.Status("OK")
-	return nil
-}
-
-// ROLE
-func (s *Server) cmdRole(ctx *command.Ctx) error {
-	s.repl.WriteRole(ctx.Out)
 	return nil
 }
 
@@ -72,7 +47,7 @@ func (s *Server) cmdSync(ctx *command.Ctx) error {
 		Owner: c, Addr: c.addr(), Info: string(c.describe(nil)), Pending: c.pendingBytes() > 0,
 	}, c.peer, args, s.loop.Now())
 	if err != nil {
-		s.applyReplActions()
+		s.replicator.Apply()
 		return err
 	}
 	c.replica, c.class = r, classReplica
@@ -83,7 +58,7 @@ func (s *Server) cmdSync(ctx *command.Ctx) error {
 	if s.cfg.ReplDisableTCPNoDelay {
 		c.conn.SetNoDelay(false)
 	}
-	s.applyReplActions()
+	s.replicator.Apply()
 	return nil
 }
 
@@ -109,23 +84,8 @@ func (s *Server) cmdReplconf(ctx *command.Ctx) error {
 		s.link.ScheduleAck() // deferred so that the ACK offset includes this command
 		return nil
 	}
-	if len(ctx.Args) > 1 && resp.Is(ctx.Args[1], "noloss") {
-		s.repl.Introduced(&c.peer, c.addr(), s.loop.Now())
-		return s.cmdNoLossHandshake(ctx, c)
-	}
-	if len(ctx.Args) == 3 && resp.Is(ctx.Args[1], "lineage") && !s.loads.Active() {
-		s.repl.Introduced(&c.peer, c.addr(), s.loop.Now())
-		ctx.Out.Status(s.repl.Stream().Dataset().String())
-		return nil
-	}
-	if len(ctx.Args) == 3 && resp.Is(ctx.Args[1], "cluster-node") && s.cluster != nil {
-		// The reply would be misleading: only after loading does a restarted master mark its role as
-		// unconfirmed (the startup gate).
-		if s.loads.Active() {
-			return resp.ErrLoading
-		}
-		ctx.Out.Status(s.repl.DescribeNode(s.cluster.Myself().ID, s.space.DB(0).Len()))
-		return nil
+	if handled, err := s.replicator.Handshake(ctx, &c.peer, c.addr, s.loads.Active()); handled {
+		return err
 	}
 	ok, err := s.repl.Replconf(c.replica, &c.peer, ctx.Args[1:], s.loop.Now())
 	if err != nil {
@@ -134,7 +94,17 @@ func (s *Server) cmdReplconf(ctx *command.Ctx) error {
 	if ok {
 		ctx.Out.Status("OK")
 	}
-	s.applyReplActions()
+	s.replicator.Apply()
 	s.acks.Serve()
 	return nil
+}
+
+// REPLICAOF host port | NO ONE | GUARD replid|HOLD|OFF
+func (s *Server) cmdReplicaof(ctx *command.Ctx) error {
+	c := sessionOf(ctx)
+	err := s.replicator.ReplicaOf(ctx, c.class == classReplica, string(c.describe(nil)))
+	if err == nil {
+		s.shutdown.MasterChanged()
+	}
+	return err
 }

@@ -12,11 +12,11 @@ import (
 // linkHost adapts the server to masterlink.Host.
 type linkHost struct{ s *Server }
 
-func (h linkHost) Stopping() bool         { return h.s.stopping() }
+func (h linkHost) Stopping() bool         { return h.s.shutdown.Stopping() }
 func (h linkHost) UsesTLS() bool          { return h.s.secureLinks.Load() }
-func (h linkHost) ApplyActions()          { h.s.applyReplActions() }
-func (h linkHost) PostponeRewrite()       { h.s.postponeRewrite() }
-func (h linkHost) Changes() int           { return h.s.dirty }
+func (h linkHost) ApplyActions()          { h.s.replicator.Apply() }
+func (h linkHost) PostponeRewrite()       { h.s.snap.PostponeRewrite() }
+func (h linkHost) Changes() int           { return h.s.snap.Changes }
 func (h linkHost) ForLog(err error) error { return h.s.forLog(err) }
 
 func (h linkHost) Dial(ctx context.Context, network, addr string) (net.Conn, error) {
@@ -27,8 +27,9 @@ func (h linkHost) Load(path string, full *replication.FullSync, done func(error)
 	h.s.loadReplica(path, full, done)
 }
 
-// openMaster creates the session for an established master link.
-func (s *Server) openMaster(link *replication.MasterConn) {
+// OpenMaster creates the session for an established master link.
+func (h replicatorHost) OpenMaster(link *replication.MasterConn) {
+	s := h.s
 	c := s.newSession()
 	conn, err := s.loop.Poller.Add(link.Conn, c)
 	if err != nil {
@@ -51,8 +52,9 @@ func (s *Server) openMaster(link *replication.MasterConn) {
 	}
 }
 
-// closeMaster closes the master link at the request of replication.Node.
-func (s *Server) closeMaster() {
+// CloseMaster closes the master link at the request of replication.Node.
+func (h replicatorHost) CloseMaster() {
+	s := h.s
 	if c := s.master; c != nil {
 		s.forgetMaster()
 		c.close(closeReplication)
@@ -66,8 +68,9 @@ func (s *Server) forgetMaster() {
 	s.link.Disconnected()
 }
 
-// sendAck queues an ACK on the master link.
-func (s *Server) sendAck(p []byte) {
+// SendAck queues an ACK on the master link.
+func (h replicatorHost) SendAck(p []byte) {
+	s := h.s
 	if c := s.master; c != nil {
 		c.borrowOutput()
 		c.out.Buf = append(c.out.Buf, p...)
@@ -102,7 +105,7 @@ func (c *session) streamed(p []byte, isCommand bool) {
 func (c *session) recordSkipped(cmd *command.Command, args [][]byte, err error) {
 	if s := c.srv; c.class == classMaster {
 		s.stats.unexpectedErrors++
-		s.noLoss.diverged = true
+		s.replicator.NoteDivergence()
 		s.link.Skip(cmd, args, err)
 	}
 }
@@ -115,7 +118,7 @@ func (s *Server) haltsStream(cmd *command.Command, args [][]byte, err error) boo
 		return false
 	}
 	s.stats.unexpectedErrors++
-	s.noLoss.diverged = true
+	s.replicator.NoteDivergence()
 	s.link.Halt(cause)
 	return true
 }

@@ -6,7 +6,6 @@ import (
 	"github.com/vedette-ha/vedette/internal/acl"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/internal/slot"
-	"github.com/vedette-ha/vedette/replication"
 	"github.com/vedette-ha/vedette/server/command"
 	"github.com/vedette-ha/vedette/server/internal/admission"
 	"github.com/vedette-ha/vedette/server/internal/pauses"
@@ -19,14 +18,14 @@ type restoreHost struct{ s *Server }
 
 func (h restoreHost) Client(ctx *command.Ctx) restore.Client { return uploader{sessionOf(ctx)} }
 func (h restoreHost) ResumeWrites()                          { h.s.paused.End(pauses.Restore) }
-func (h restoreHost) ApplyReplActions()                      { h.s.applyReplActions() }
+func (h restoreHost) ApplyReplActions()                      { h.s.replicator.Apply() }
 func (h restoreHost) Exit(cause error)                       { h.s.stopErr, h.s.loop.Stopped = cause, true }
 func (h restoreHost) ForLog(err error) error                 { return h.s.forLog(err) }
 func (h restoreHost) IsEmpty() bool                          { return h.s.isEmpty() }
 func (h restoreHost) KeyCount() int                          { return h.s.keyCount() }
-func (h restoreHost) Changes() int                           { return h.s.dirty }
-func (h restoreHost) SetChanges(n int)                       { h.s.dirty = n }
-func (h restoreHost) RDBPath() string                        { return h.s.rdbPath() }
+func (h restoreHost) Changes() int                           { return h.s.snap.Changes }
+func (h restoreHost) SetChanges(n int)                       { h.s.snap.Changes = n }
+func (h restoreHost) RDBPath() string                        { return h.s.cfg.RDBPath() }
 func (h restoreHost) DropData()                              { h.s.dropKeysAndIndexes() }
 
 func (h restoreHost) Refusal(a admission.Activity) error {
@@ -60,33 +59,10 @@ func (h restoreHost) Slots() *slot.Set {
 }
 
 func (h restoreHost) SaveRescueFile(path string, done func(error)) {
-	h.s.abortSnapshot()
-	h.snapshot(path, false, func(_ *snapshotJob, err error) { done(err) })
+	h.s.snap.SaveRescueFile(path, done)
 }
 
-func (h restoreHost) SaveRDB(path string, done func(error)) {
-	s := h.s
-	s.stats.rdbSaves++
-	s.save.lastTry = s.loop.TurnWall / 1000
-	h.snapshot(path, true, func(j *snapshotJob, err error) {
-		s.saved(j, err)
-		done(err)
-	})
-}
-
-// snapshot saves the dataset to path and calls done. If shared is set, replicas may get the file too.
-func (h restoreHost) snapshot(path string, shared bool, done func(*snapshotJob, error)) {
-	j, err := h.s.beginSnapshot(replication.Local)
-	if err != nil {
-		done(nil, err)
-		return
-	}
-	j.path, j.restoreDone = path, done
-	if shared {
-		j.sync = h.s.repl.OfferSnapshot()
-	}
-	j.seal()
-}
+func (h restoreHost) SaveRDB(path string, done func(error)) { h.s.snap.SaveRDB(path, done) }
 
 func (h restoreHost) NewReplayer(from loader.Source) restore.Replayer { return h.s.newPlayer(from) }
 
@@ -135,6 +111,3 @@ func (c uploader) AwaitFullSync() {
 	c.AwaitCopies()
 	c.awaitsFullSync = c.accessedKeys
 }
-
-// hasPartialData reports whether the keyspace may be incomplete, and so must not be saved.
-func (s *Server) hasPartialData() bool { return s.loads.Active() || s.restores.Loading() }

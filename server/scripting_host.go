@@ -33,7 +33,7 @@ func (h scriptHost) Offer(owner string, all []command.Added) error {
 }
 
 func (h scriptHost) Tell(db int, command [][]byte) {
-	h.dirty++
+	h.snap.Changes++
 	h.Effect(db, command...)
 	h.flushEffects()
 }

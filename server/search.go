@@ -41,7 +41,7 @@ func (h indexHost) MayDelete() bool { return h.s.allows(admission.IndexDrop) }
 func (h indexHost) Delete(keys [][]byte) { h.s.removeKeys(indexes.DB, keys) }
 
 func (h indexHost) Changed(n, db int, command ...[]byte) {
-	h.s.dirty += n
+	h.s.snap.Changes += n
 	h.s.Effect(db, command...)
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/encoding/lzf"
 	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/internal/info"
+	"github.com/vedette-ha/vedette/internal/lineage"
 	"github.com/vedette-ha/vedette/internal/netpoll"
 	"github.com/vedette-ha/vedette/internal/ordered"
 	"github.com/vedette-ha/vedette/internal/resp"
@@ -27,15 +28,21 @@ import (
 	"github.com/vedette-ha/vedette/server/extensions"
 	"github.com/vedette-ha/vedette/server/indexes"
 	"github.com/vedette-ha/vedette/server/internal/blocking"
+	"github.com/vedette-ha/vedette/server/internal/compat"
+	"github.com/vedette-ha/vedette/server/internal/datadir"
 	"github.com/vedette-ha/vedette/server/internal/fanout"
-	"github.com/vedette-ha/vedette/server/internal/held"
+	"github.com/vedette-ha/vedette/server/internal/gate"
 	"github.com/vedette-ha/vedette/server/internal/hotkeys"
 	"github.com/vedette-ha/vedette/server/internal/loading"
 	"github.com/vedette-ha/vedette/server/internal/masterlink"
+	"github.com/vedette-ha/vedette/server/internal/noloss"
 	"github.com/vedette-ha/vedette/server/internal/pauses"
 	"github.com/vedette-ha/vedette/server/internal/proxied"
 	"github.com/vedette-ha/vedette/server/internal/pubsub"
+	"github.com/vedette-ha/vedette/server/internal/replicator"
 	"github.com/vedette-ha/vedette/server/internal/restore"
+	"github.com/vedette-ha/vedette/server/internal/shutdown"
+	"github.com/vedette-ha/vedette/server/internal/snapshot"
 	"github.com/vedette-ha/vedette/server/internal/startup"
 	"github.com/vedette-ha/vedette/server/keyspace"
 	"github.com/vedette-ha/vedette/server/keyspace/stream"
@@ -51,6 +58,10 @@ import (
 
 // Version is the Redis version that the server is compatible with and reports in INFO.
 const Version = resp.RedisVersion
+
+// DefaultStartupGrace is the [Options.StartupGrace] of the vedette command: twice the interval at which
+// sentinels dial a server that is down.
+const DefaultStartupGrace = 200 * time.Millisecond
 
 // Options configures a Server. Config and Log are required. The other fields default to the real
 // network and clock.
@@ -122,8 +133,7 @@ type Server struct {
 
 	heartbeats heartbeats
 
-	disk  diskSpace // cached free space; see pollDiskSpace
-	files stateFiles
+	disk *datadir.Watch
 
 	// Cached clocks.
 	cmdMono       time.Duration // start of the next command, as server uptime
@@ -132,9 +142,8 @@ type Server struct {
 	execMicros    int64         // like execNow, in µs; 0 until TIME needs it
 
 	// Shutdown.
-	stopErr   error
-	shutdown  *shutdown
-	stopCause error // set once context cancellation has been handled
+	stopErr  error
+	shutdown *shutdown.Sequence
 
 	// Clients.
 	listeners       *frontend.Listeners
@@ -147,7 +156,7 @@ type Server struct {
 	reserve         frontend.Reserve[*session]
 	throttle        throttle
 	pendingOut      []*session
-	held            held.Queue[*session]
+	held            heldReplies
 	changes         keyChanges
 	resumed         []*session
 	yielded         []*session
@@ -207,21 +216,24 @@ type Server struct {
 	space        *keyspace.Space
 	localExpires localExpires
 	evicting     evicting
-	dirty        int // changes since the last save
 	loads        *loading.Runner
-	save         saves
-	snap         snapshots
+	snap         snapshot.Manager
 	aof          *appendonly.File
 	missing      *missing.Notes
 	restores     *restore.Manager
 	replaying    bool // an AOF command is being replayed
 	migrate      *migrate.Sender
-	replicationState
-	noLoss  noLoss
-	proxies *proxied.Sessions
-	node    *node.Node // provides the CLUSTER commands, even outside cluster mode
-	cluster *node.Node // same as node in cluster mode, otherwise nil
-	indexes *indexes.Set
+	repl         *replication.Node
+	replicator   *replicator.Driver
+	compat       *compat.Checker
+	link         *masterlink.Link
+	master       *session // the connection to the master; nil if disconnected
+	gate         *gate.Gate
+	noLoss       *noloss.Mode
+	proxies      *proxied.Sessions
+	node         *node.Node // provides the CLUSTER commands, even outside cluster mode
+	cluster      *node.Node // same as node in cluster mode, otherwise nil
+	indexes      *indexes.Set
 
 	// Statistics and process memory management.
 	stats     stats
@@ -253,7 +265,6 @@ func New(o Options) (*Server, error) {
 		cfg: o.Config, log: o.Log, build: o.Build, dial: o.Dial, ready: o.Ready, onRoleChange: o.RoleChanged,
 		onIteration:     o.Turn,
 		customListeners: o.Listeners, customBus: o.Bus,
-		disk:     diskSpace{free: -1, virtual: o.Virtual, nextSync: diskSyncInterval},
 		accepted: make(chan net.Conn, loop.InboxSize),
 		rbuf:     make([]byte, readSize),
 		ahead:    make([]byte, 2*readSize),
@@ -261,7 +272,6 @@ func New(o Options) (*Server, error) {
 		os:       systemName(),
 	}
 	s.log, s.signals = signals.Attach(o.Log)
-	s.gate.grace = o.StartupGrace
 	s.exe, _ = os.Executable()
 	s.loop.Init(o.Wall)
 	s.listeners = frontend.NewListeners(&s.log)
@@ -272,19 +282,15 @@ func New(o Options) (*Server, error) {
 	s.collector = process.NewCollector(o.Virtual, s.loop.Go)
 	s.unauthenticated = newUnauthenticated()
 	s.watched = make([]watchers, s.cfg.Databases)
-	s.initComponents()
+	s.initComponents(&o)
 	s.table = command.NewTable(s.recordRemovals(s.refuseStaleReads(s.families()))...)
 	s.enableFanout()
 	s.scripts.read, s.scripts.apply = s.table.Named([]byte("type")), s.table.Named([]byte("module|apply"))
 	s.workerSem = newWorkerSemaphore()
-	s.initPersistence()
-	s.noLoss.srv = s
 	s.aof.OnGroupCommit(s.flushReplicas)
 	if s.aof.OnBlocked(s.blockedOnDisk); !o.Virtual {
 		s.stats.stalls.CPUTime = cpuTime
 	}
-	s.missing = missing.New(s.cfg, &s.log, &s.loop, s.space)
-	s.initStateFiles()
 	s.applyConfig()
 	s.registerHooks()
 	s.http = s.httpPort()
@@ -299,8 +305,11 @@ func New(o Options) (*Server, error) {
 	s.activeExpire = true
 	s.debug.replyPeakPeriod = replies.PeakPeriod
 	s.startIteration()
-	if err := s.openCluster(); err != nil {
-		return nil, err
+	if s.cfg.ClusterEnabled {
+		s.cluster = s.node
+		if err := s.cluster.Open(); err != nil {
+			return nil, err
+		}
 	}
 	if o.Virtual {
 		s.loop.Poller = netpoll.NewChannelPoller()
@@ -311,7 +320,7 @@ func New(o Options) (*Server, error) {
 }
 
 // initComponents creates the keyspace and the components, each after those that it uses.
-func (s *Server) initComponents() {
+func (s *Server) initComponents(o *Options) {
 	s.paused = pauses.New(&s.loop, s.pauseEnded)
 	s.pubsub = pubsub.New(pubsubHost{s}, s.deliver)
 	s.proxies = proxied.New(proxyHost{s}, s.cfg, &s.loop)
@@ -328,6 +337,24 @@ func (s *Server) initComponents() {
 	s.aof = appendonly.New(aofHost{s}, s.cfg, &s.log, &s.loop, s.repl)
 	s.link = masterlink.New(linkHost{s}, s.cfg, &s.log, &s.loop, s.repl, s.aof, s.usableDatabases())
 	s.restores = restore.New(restoreHost{s}, s.cfg, &s.log, &s.loop, s.space, s.repl, s.aof, s.loads)
+	s.snap.Init(snapshotHost{s}, s.cfg, &s.log, &s.loop, s.space, s.repl, s.aof)
+	s.missing = missing.New(s.cfg, &s.log, &s.loop, s.space)
+
+	var clusterNode *node.Node
+	if s.cfg.ClusterEnabled {
+		clusterNode = s.node
+	}
+	s.disk = datadir.New(s.cfg, &s.log, &s.loop, s.aof.Ops, o.Virtual)
+	files := s.disk.Files
+	s.node.Watch(files)
+	s.missing.Watch(files)
+	s.noLoss = noloss.New(noLossHost{s}, s.cfg, &s.log, &s.loop, s.repl, s.aof, files)
+	s.gate = gate.New(s.cfg, &s.log, &s.loop, s.repl, s.paused, clusterNode, files, o.StartupGrace)
+	files.Watch(s.aof.Watch())
+	files.Watch(s.snap.Watch())
+	s.replicator = replicator.New(replicatorHost{s}, s.cfg, &s.log, &s.loop, replicator.Parts{
+		Node: s.repl, Link: s.link, Gate: s.gate, NoLossMode: s.noLoss, Pauses: s.paused, Vitals: &s.heartbeats.vitals, Cluster: clusterNode})
+	s.shutdown = shutdown.New(shutdownHost{s}, s.cfg, &s.log, &s.loop, s.repl, s.paused, clusterNode)
 }
 
 // families returns the command table entries, grouped by family.
@@ -395,7 +422,7 @@ func (s *Server) Run(ctx context.Context) error {
 	s.loop.Go(func() { s.heartbeats.screen.Run(s.loop.Context()) })
 	frontend.RegisterStartCheck(ctx, (&startChecker{s: s}).check)
 	s.startCron()
-	s.readMarker()
+	s.gate.ReadMarker()
 	s.loadAtStart(func() {
 		s.serve()
 		s.code.LoadModules()
@@ -409,7 +436,10 @@ func (s *Server) serve() {
 		s.failAtStart(err)
 		return
 	}
-	s.startReplication()
+	s.replicator.Start()
+	if s.gate.LastStop() == lineage.StopReplaced {
+		s.proxies.Clear() // proxy sessions must not resume on a restored backup
+	}
 	for _, kind := range s.listeners.Kinds() {
 		s.log.Info().Msg("Ready to accept connections " + kind)
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/vedette-ha/vedette/server/command"
 	"github.com/vedette-ha/vedette/server/internal/admission"
 	"github.com/vedette-ha/vedette/server/internal/pubsub"
+	"github.com/vedette-ha/vedette/server/internal/replicator"
 	"github.com/vedette-ha/vedette/server/keyspace"
 )
 
@@ -100,8 +101,8 @@ func (s *Server) applyConfig() {
 	s.space.SetAccess(keyspace.Access{Frequency: c.MaxMemoryPolicy.LFU(),
 		LogFactor: c.LFULogFactor, DecayMinutes: c.LFUDecayTime})
 	s.source.setSource(c.BindSourceAddr)
-	s.repl.Configure(s.replicationConfig())
-	s.updateWriteErr()
+	s.repl.Configure(replicator.Config(s.cfg))
+	s.snap.UpdateWriteErr()
 	if s.cluster != nil {
 		s.cluster.Reconfigure()
 	}

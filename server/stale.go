@@ -1,18 +1,9 @@
 package server
 
 import (
-	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/replication"
 	"github.com/vedette-ha/vedette/server/command"
 )
-
-// checkNotStale returns an error reply if this server may be stale for one of paths.
-func (s *Server) checkNotStale(paths replication.Path) error {
-	if reason := s.repl.Stale(paths, s.loop.Now()); reason != replication.NotStale {
-		return resp.Errorf("MASTERDOWN Refused because %s", reason)
-	}
-	return nil
-}
 
 // readsWithoutFlag reports whether a command reveals the dataset although Redis does not flag it as a read.
 func readsWithoutFlag(name string) bool {
@@ -32,7 +23,7 @@ func (s *Server) refuseStaleReads(families [][]command.Row) [][]command.Row {
 				continue
 			}
 			rows[i].Run = func(ctx *command.Ctx) error {
-				if err := s.checkNotStale(replication.Reads); err != nil {
+				if err := s.repl.CheckStale(replication.Reads, s.loop.Now()); err != nil {
 					return err
 				}
 				return row.Run(ctx)

@@ -33,7 +33,6 @@ type stats struct {
 	expireCapReached              uint64
 	expireCycleUsec               uint64
 	forks                         uint64
-	rdbSaves                      uint64
 	peakMemory                    uint64
 	unexpectedErrors              uint64
 	refusedFrom                   netip.Addr // source of the last authentication failure

@@ -1,10 +1,12 @@
 package config
 
 import (
+	"net/netip"
+	"path/filepath"
+
 	"github.com/vedette-ha/vedette/internal/acl"
 	"github.com/vedette-ha/vedette/internal/text/conf"
 	"github.com/vedette-ha/vedette/server/command"
-	"net/netip"
 )
 
 // Config holds one field per supported directive, in the units of redis.conf. Once the server is
@@ -437,3 +439,6 @@ const (
 	ShutdownSafe     // refuse while this cluster master has slots
 	ShutdownFailover // promote a replica first
 )
+
+// RDBPath returns the path of the RDB file.
+func (c *Config) RDBPath() string { return filepath.Join(c.Dir, c.DBFilename) }

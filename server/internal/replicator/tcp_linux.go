@@ -1,4 +1,4 @@
-package server
+package replicator
 
 import (
 	"golang.org/x/sys/unix"

@@ -1,6 +1,6 @@
 //go:build !linux
 
-package server
+package replicator
 
 import "github.com/vedette-ha/vedette/replication"
 

@@ -1,4 +1,4 @@
-package server
+package snapshot
 
 import (
 	"errors"
@@ -7,39 +7,9 @@ import (
 	"path/filepath"
 	"sync/atomic"
 
-	"github.com/vedette-ha/vedette/internal/frontend"
-	"github.com/vedette-ha/vedette/internal/lineage"
 	"github.com/vedette-ha/vedette/internal/platform/durable"
 	"github.com/vedette-ha/vedette/server/persist"
 )
-
-// stateFiles holds the files that the server relies on after a restart. pollDiskSpace checks them.
-type stateFiles struct {
-	*durable.Set
-	rdb       rdbWatch
-	announced string // the faults that the sentinels were last told to read
-}
-
-// initStateFiles registers all files of the server.
-func (s *Server) initStateFiles() {
-	s.files.Set = durable.NewSet(&s.log)
-	s.node.Watch(s.files.Set)
-	s.missing.Watch(s.files.Set)
-	s.noLoss.marker = s.files.File(durable.FileOptions{Name: "no-loss marker file", Perm: 0o644, Follow: true})
-	s.marker.file = s.files.File(durable.FileOptions{Name: "startup gate marker file", Perm: 0o644, Follow: true, Optional: true, NoSync: true, Shared: true})
-	s.files.Watch(s.aof.Watch())
-	s.files.Watch(durable.Watch{Name: "RDB file", Verify: s.files.rdb.verify, Repair: s.repairRDB})
-}
-
-// announceFileFaults prompts the sentinels to read INFO when a fault begins or ends.
-func (s *Server) announceFileFaults() {
-	if faults := s.files.Faults(); faults != s.files.announced {
-		s.files.announced = faults
-		if s.repl.Keeping() || s.repl.Monitored() {
-			s.pubsub.Publish([]byte(frontend.HelloChannel), []byte(lineage.NoteFiles))
-		}
-	}
-}
 
 // rdbWatch checks the RDB file of a server that has save points and no AOF. A complete RDB file is never
 // a fault, even if this server did not write it: operators restore backups by copying one into place.
@@ -47,7 +17,7 @@ type rdbWatch struct {
 	relied  atomic.Pointer[string] // path of the file that a restart would load; nil if there is none
 	existed atomic.Pointer[string] // path at which an RDB file was last saved or seen
 
-	// resave is set while a save is due because the file is lost. It becomes snapshotJob.beforeRename,
+	// resave is set while a save is due because the file is lost. It becomes job.beforeRename,
 	// and belongs to the event loop.
 	resave func() error
 
@@ -56,22 +26,22 @@ type rdbWatch struct {
 	incomplete bool
 }
 
-// updateRDBWatch tells the next check which RDB file matters.
-func (s *Server) updateRDBWatch() {
-	if len(s.cfg.SavePoints) == 0 || s.cfg.AppendOnly || s.hasPartialData() {
-		s.files.rdb.relied.Store(nil)
-		s.files.rdb.existed.Store(nil)
+// UpdateWatch tells the next check which RDB file matters.
+func (m *Manager) UpdateWatch() {
+	if len(m.cfg.SavePoints) == 0 || m.cfg.AppendOnly || m.host.Partial() {
+		m.rdb.relied.Store(nil)
+		m.rdb.existed.Store(nil)
 		return
 	}
-	path := s.rdbPath()
-	s.files.rdb.relied.Store(&path)
+	path := m.cfg.RDBPath()
+	m.rdb.relied.Store(&path)
 }
 
 // rdbSaved records that the RDB file has been written.
-func (s *Server) rdbSaved() {
-	path := s.rdbPath()
-	s.files.rdb.existed.Store(&path)
-	s.missing.Saved()
+func (m *Manager) rdbSaved() {
+	path := m.cfg.RDBPath()
+	m.rdb.existed.Store(&path)
+	m.host.Saved()
 }
 
 func (w *rdbWatch) verify() error {
@@ -115,25 +85,30 @@ func lacksRDBTrailer(path string, size int64) bool {
 
 // repairRDB schedules a save, which is dropped if an operator writes the file meanwhile. It runs off the
 // event loop.
-func (s *Server) repairRDB() error {
-	path := s.files.rdb.relied.Load()
+func (m *Manager) repairRDB() error {
+	path := m.rdb.relied.Load()
 	if path == nil {
 		return nil
 	}
 	if err := durable.RestoreDir(filepath.Dir(*path)); err != nil {
 		return err
 	}
-	lost := s.files.rdb.last
+	lost := m.rdb.last
 	stillLost := func() error {
 		if err := durable.Unchanged(*path, lost); durable.IsLoss(err) && !errors.Is(err, durable.ErrMissing) {
 			return persist.ErrAborted
 		}
 		return nil
 	}
-	s.loop.Post(func() {
-		if !s.snap.saving() && !s.hasPartialData() {
-			s.files.rdb.resave = stillLost
+	m.loop.Post(func() {
+		if !m.Active() && !m.host.Partial() {
+			m.rdb.resave = stillLost
 		}
 	})
 	return nil
+}
+
+// Watch returns the check and the repair of the RDB file.
+func (m *Manager) Watch() durable.Watch {
+	return durable.Watch{Name: "RDB file", Verify: m.rdb.verify, Repair: m.repairRDB}
 }

@@ -1,4 +1,4 @@
-package server
+package noloss
 
 import (
 	"crypto/sha256"
@@ -17,10 +17,10 @@ import (
 // because it becomes invalid once the data changes. With appendfsync always the file always holds the
 // copy ID, since the AOF contains every acknowledged write.
 
-// noLossSuffix is appended to the RDB file name to form the marker file name.
-const noLossSuffix = ".no-loss"
+// markerSuffix is appended to the RDB file name to form the marker file name.
+const markerSuffix = ".no-loss"
 
-const noLossText = "Sentinels decide whether this server serves clients. NOLOSS OFF ends that.\n"
+const markerHeading = "Sentinels decide whether this server serves clients. NOLOSS OFF ends that.\n"
 
 // replPosition is the replication ID and offset of a snapshot.
 type replPosition struct {
@@ -28,11 +28,11 @@ type replPosition struct {
 	offset replication.Offset
 }
 
-func (n *noLoss) path() string { return n.srv.rdbPath() + noLossSuffix }
+func (n *Mode) path() string { return n.cfg.RDBPath() + markerSuffix }
 
-// writeMarker writes the file that tells the next start that no-loss mode is on, unless it was already
+// WriteMarker writes the file that tells the next start that no-loss mode is on, unless it was already
 // written at the current path.
-func (n *noLoss) writeMarker() error {
+func (n *Mode) WriteMarker() error {
 	path := n.path()
 	if n.markerPath == path {
 		return nil
@@ -45,11 +45,11 @@ func (n *noLoss) writeMarker() error {
 }
 
 // markerText returns the contents of the marker file, which end with lines.
-func (n *noLoss) markerText(lines string) []byte {
+func (n *Mode) markerText(lines string) []byte {
 	if n.settings.wasDurable {
 		lines = wasDurableLine + lines
 	}
-	return []byte(noLossText + lines)
+	return []byte(markerHeading + lines)
 }
 
 // ownerPrefix begins the marker file line that says which server the copy ID was issued to. Older
@@ -59,30 +59,30 @@ const ownerPrefix = "owner "
 // ownerLine returns that line. It identifies this server by host name, ports and directory, which survive
 // a restart, a new IP address and a rescheduled pod. Device and inode numbers do not on every file system,
 // and a disk snapshot shares them. An inherited ID has an owner that matches no server.
-func (n *noLoss) ownerLine(inherited bool) string {
+func (n *Mode) ownerLine(inherited bool) string {
 	if inherited {
 		return ownerPrefix + "other\n"
 	}
-	cfg := n.srv.cfg
+	cfg := n.cfg
 	dir, _ := filepath.Abs(cfg.Dir) // fails only if the working directory is gone
 	sum := sha256.Sum256(fmt.Appendf(nil, "%q %d %d %q", host.Name(), cfg.Port, cfg.TLSPort, dir))
 	return fmt.Sprintf("%s%x\n", ownerPrefix, sum[:8])
 }
 
 // durableText returns the contents of the marker file of a running server.
-func (n *noLoss) durableText() []byte {
+func (n *Mode) durableText() []byte {
 	return n.markerText(n.ownerLine(n.durable.Inherited) + durableLine(n.durable) + peersPrefix + n.durable.Peers)
 }
 
-func (n *noLoss) removeMarker() {
+func (n *Mode) removeMarker() {
 	n.marker.Remove()
 	n.markerPath, n.settings = "", durabilitySettings{}
 }
 
-// restore recovers the no-loss state from the marker file at startup, after the dataset is loaded.
-func (n *noLoss) restore() {
+// Restore recovers the no-loss state from the marker file at startup, after the dataset is loaded.
+func (n *Mode) Restore() {
 	text, err := os.ReadFile(n.path())
-	if err != nil && !n.srv.cfg.NoLoss {
+	if err != nil && !n.cfg.NoLoss {
 		return
 	}
 	n.settings.wasDurable = strings.Contains(string(text), "\n"+wasDurableLine) || strings.Contains(string(text), "\ndurable ")
@@ -91,7 +91,7 @@ func (n *noLoss) restore() {
 	if _, last, ok := strings.Cut(string(text), "\ncopy "); ok {
 		var recorded replPosition
 		_, err := fmt.Sscanf(last, "%s %d %s %d %t\n", &state.Copy, &state.Promised, &recorded.id, &recorded.offset, &state.Bound)
-		if err != nil || recorded != n.loaded || durable.Copy == "" && n.writeMarker() != nil {
+		if err != nil || recorded != n.loaded || durable.Copy == "" && n.WriteMarker() != nil {
 			state.Copy = ""
 		}
 	}
@@ -108,19 +108,19 @@ func (n *noLoss) restore() {
 		}
 	}
 	if state.Copy != "" && state.Inherited {
-		n.srv.log.Info().Msg("No-loss mode: the data directory was copied or moved from another host name, port or path. This server will take a new copy ID when it connects to a master")
+		n.log.Info().Msg("No-loss mode: the data directory was copied or moved from another host name, port or path. This server will take a new copy ID when it connects to a master")
 	}
-	if err := n.writeMarker(); err != nil {
-		n.srv.log.Warn().Err(err).Msg("No-loss mode remains enabled, but its marker file could not be written")
+	if err := n.WriteMarker(); err != nil {
+		n.log.Warn().Err(err).Msg("No-loss mode remains enabled, but its marker file could not be written")
 	}
-	n.srv.repl.RestoreNoLoss(state, n.srv.loop.Started.Add(n.srv.loop.Mono()))
-	n.refresh()
+	n.repl.RestoreNoLoss(state, n.loop.Started.Add(n.loop.Mono()))
+	n.Refresh()
 }
 
-// recordCleanShutdown writes this server's ID in the in-sync set (its copy ID) and its replication
+// RecordCleanShutdown writes this server's ID in the in-sync set (its copy ID) and its replication
 // position to the marker file after the final save. The next start checks them against the loaded data.
-func (n *noLoss) recordCleanShutdown() {
-	repl := n.srv.repl
+func (n *Mode) RecordCleanShutdown() {
+	repl := n.repl
 	if !repl.Keeping() {
 		return
 	}
@@ -128,7 +128,7 @@ func (n *noLoss) recordCleanShutdown() {
 	line := fmt.Sprintf("copy %s %d %s %d %t\n", state.Copy, state.Promised, stream.ID(), stream.Offset(), state.Bound)
 	owner := n.ownerLine(state.Inherited || n.durable.Inherited)
 	if err := n.marker.Write(n.path(), n.markerText(owner+line+durableLine(n.durable)+peersPrefix+state.Peers)); err != nil {
-		n.srv.log.Warn().Err(err).Msg("Failed to write the no-loss marker file: the next start cannot verify that the snapshot has every acknowledged write")
+		n.log.Warn().Err(err).Msg("Failed to write the no-loss marker file: the next start cannot verify that the snapshot has every acknowledged write")
 	}
 }
 
@@ -150,7 +150,7 @@ func durableLine(p replication.Possession) string {
 
 // readDurable parses the marker file's "durable" line, the no-loss state that stays valid after a
 // crash. The line is ignored unless the dataset was loaded from the AOF.
-func (n *noLoss) readDurable(text string) (p replication.Possession) {
+func (n *Mode) readDurable(text string) (p replication.Possession) {
 	i := strings.Index(text, "\ndurable ")
 	if i < 0 || !n.loadedAOF {
 		return p
@@ -164,24 +164,29 @@ func (n *noLoss) readDurable(text string) (p replication.Possession) {
 // updateDurable keeps the marker file's "durable" line, the no-loss state to restore after a crash, up
 // to date. It runs before replies and ACKs are sent. It writes only when this server's ID in the
 // in-sync set, the no-loss term or the configuration has changed.
-func (n *noLoss) updateDurable() {
-	s := n.srv
+func (n *Mode) updateDurable() {
 	var state replication.Possession
 	switch {
-	case !s.repl.Config().Durable, s.aof.Lost():
-	case s.aof.Complete() && !s.repl.Loads():
-		state = s.repl.Possession()
+	case !n.repl.Config().Durable, n.aof.Lost():
+	case n.aof.Complete() && !n.repl.Loads():
+		state = n.repl.Possession()
 	// Keep the recorded ID. Until the new AOF is complete, the old AOF remains on disk and no ACKs are
 	// sent.
 	case n.durable.Copy != "":
-		state = s.repl.Possession()
+		state = n.repl.Possession()
 		state.Copy, state.Inherited = n.durable.Copy, n.durable.Inherited
 	}
-	if state == n.durable || s.loop.Stopped {
+	if state == n.durable || n.loop.Stopped {
 		return
 	}
 	n.durable, n.settings.wasDurable = state, n.settings.wasDurable || state.Copy != ""
 	if err := n.marker.WriteOrEmpty(n.markerPath, n.durableText()); err != nil {
-		s.log.Warn().Err(err).Msg("No-loss mode: failed to write the marker file. Until a retry succeeds, this server will not count as in sync after a crash")
+		n.log.Warn().Err(err).Msg("No-loss mode: failed to write the marker file. Until a retry succeeds, this server will not count as in sync after a crash")
 	}
+}
+
+// Loaded records the position of the data loaded at startup. fromAOF is set if it came from an AOF that records
+// its lineage.
+func (n *Mode) Loaded(id replication.ReplID, offset replication.Offset, fromAOF bool) {
+	n.loaded, n.loadedAOF = replPosition{id, offset}, fromAOF
 }

@@ -1,4 +1,4 @@
-package server
+package noloss
 
 import (
 	"github.com/vedette-ha/vedette/internal/info"
@@ -16,8 +16,8 @@ type durabilitySettings struct {
 // wasDurableLine is the line of the marker file that records durabilitySettings.wasDurable.
 const wasDurableLine = "was-durable\n"
 
-// volatileSetting returns the setting because of which acknowledged writes may not be on disk, or "".
-func volatileSetting(c *config.Config) string {
+// VolatileSetting returns the setting because of which acknowledged writes may not be on disk, or "".
+func VolatileSetting(c *config.Config) string {
 	switch {
 	case !c.AppendOnly:
 		return "appendonly no"
@@ -32,18 +32,18 @@ func volatileSetting(c *config.Config) string {
 }
 
 // checkSettings warns once about each setting that ends the power-failure guarantee.
-func (n *noLoss) checkSettings() {
-	setting := volatileSetting(n.srv.cfg)
+func (n *Mode) checkSettings() {
+	setting := VolatileSetting(n.cfg)
 	if setting != "" && setting != n.settings.logged {
-		n.srv.log.Warn().Msg("No-loss mode: with " + setting + ", a power failure of all servers can lose acknowledged writes, and recovery needs an operator")
+		n.log.Warn().Msg("No-loss mode: with " + setting + ", a power failure of all servers can lose acknowledged writes, and recovery needs an operator")
 	}
 	n.settings.logged = setting
 }
 
-// appendDurabilityInfo appends the INFO persistence fields about such a setting.
-func (n *noLoss) appendDurabilityInfo(b []byte) []byte {
-	setting := volatileSetting(n.srv.cfg)
-	if setting == "" || !n.srv.repl.Keeping() {
+// AppendDurabilityInfo appends the INFO persistence fields about such a setting.
+func (n *Mode) AppendDurabilityInfo(b []byte) []byte {
+	setting := VolatileSetting(n.cfg)
+	if setting == "" || !n.repl.Keeping() {
 		return b
 	}
 	return info.Append(b, "noloss_volatile_setting", setting, "noloss_was_durable", bit.Of(n.settings.wasDurable))

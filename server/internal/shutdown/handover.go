@@ -1,10 +1,9 @@
-package server
+package shutdown
 
 import (
 	"strconv"
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/internal/lineage"
 	"github.com/vedette-ha/vedette/replication"
 	"github.com/vedette-ha/vedette/server/config"
@@ -23,53 +22,45 @@ type handover struct {
 const handoverTimeout = time.Second
 
 // beginHandover requests a planned failover. It returns false if none can be expected.
-func (s *Server) beginHandover(opt config.ShutdownOn) bool {
+func (s *Sequence) beginHandover(opt config.ShutdownOn) bool {
 	timeout := time.Duration(s.cfg.ShutdownTimeout) * time.Second
 	supervised := s.repl.Monitored() || s.cluster != nil && s.cluster.LogDecides()
-	if !supervised || s.isReplica() || s.repl.Gated() || s.repl.AckedBy(0) == 0 ||
+	if !supervised || !s.repl.IsMaster() || s.repl.Gated() || s.repl.AckedBy(0) == 0 ||
 		opt&config.ShutdownNow != 0 || timeout == 0 ||
-		s.pubsub.Publish([]byte(frontend.HelloChannel), []byte(lineage.NoteHandover)) == 0 {
+		s.host.NotifySentinels(lineage.NoteHandover) == 0 {
 		return false
 	}
 	s.log.Info().Msg("Asking the sentinels to promote a replica before shutting down.")
 	now := s.loop.Mono()
-	s.shutdown = &shutdown{opt: opt, deadline: now + timeout, handover: &handover{giveUpAt: now + handoverTimeout}}
-	s.shutdown.timer = s.loop.After(shutdownPollInterval, s.awaitSuccessor)
+	s.pending = &pending{opt: opt, deadline: now + timeout, handover: &handover{giveUpAt: now + handoverTimeout}}
+	s.pending.timer = s.loop.After(pollInterval, s.awaitSuccessor)
 	return true
 }
 
 // beginFailover implements SHUTDOWN FAILOVER on a standalone master without sentinels. The first
 // replica to catch up is promoted.
-func (s *Server) beginFailover(opt config.ShutdownOn) bool {
+func (s *Sequence) beginFailover(opt config.ShutdownOn) bool {
 	timeout := time.Duration(s.cfg.ShutdownTimeout) * time.Second
 	if s.cluster != nil || s.repl.Gated() || opt&config.ShutdownNow != 0 || timeout == 0 {
 		return false
 	}
-	watched := false
-	s.eachSession(func(c *session) { watched = watched || c.sentinel })
-	if watched { // the sentinels could promote a different replica and lose the target's writes
+	if s.host.HasSentinels() { // the sentinels could promote a different replica and lose the target's writes
 		s.log.Warn().Msg("The sentinels of this master do not support handover requests: use SENTINEL FAILOVER.")
 		return false
 	}
 	limit := strconv.AppendInt(nil, timeout.Milliseconds(), 10)
 	if s.repl.Failover([][]byte{[]byte("TIMEOUT"), limit}, s.loop.Now()) != nil {
-		return false // finishShutdown logs the failure
+		return false // Finish logs the failure
 	}
-	s.shutdown = &shutdown{opt: opt, deadline: s.loop.Mono() + timeout, handover: &handover{direct: true}}
-	s.shutdown.timer = s.loop.After(shutdownPollInterval, s.awaitSuccessor)
-	s.applyReplActions()
+	s.pending = &pending{opt: opt, deadline: s.loop.Mono() + timeout, handover: &handover{direct: true}}
+	s.pending.timer = s.loop.After(pollInterval, s.awaitSuccessor)
+	s.host.ApplyActions()
 	return true
 }
 
-// wantsSuccessor reports whether the shutdown includes a failover, which demotes this server first. end
-// may be nil.
-func (end *shutdown) wantsSuccessor() bool {
-	return end != nil && (end.handover != nil || end.opt&config.ShutdownFailover != 0)
-}
-
 // expectsSuccessor reports whether a shutdown should keep waiting for another server to become master.
-func (s *Server) expectsSuccessor() bool {
-	h, now := s.shutdown.handover, s.loop.Mono()
+func (s *Sequence) expectsSuccessor() bool {
+	h, now := s.pending.handover, s.loop.Mono()
 	switch {
 	case h == nil:
 		return s.cluster.Retiring()
@@ -81,18 +72,18 @@ func (s *Server) expectsSuccessor() bool {
 		// In no-loss mode, the new master's writes wait for a member that has yet to connect, but not for one
 		// that disconnects.
 		return s.repl.Keeping() && s.repl.LinkState() < replication.LinkTransfer && now < h.giveUpAt
-	case !s.isReplica() && len(s.repl.Replicas()) == 0 && !s.paused.Any():
+	case s.repl.IsMaster() && len(s.repl.Replicas()) == 0 && !s.paused.Any():
 		return false
-	case !s.isReplica() && len(s.repl.Replicas()) > 0 && s.paused.Any():
+	case s.repl.IsMaster() && len(s.repl.Replicas()) > 0 && s.paused.Any():
 		// Extend the deadline while the target replica catches up.
 		h.giveUpAt = now + handoverTimeout
 	}
 	return now < h.giveUpAt
 }
 
-// finishHandover marks the handover as done when REPLICAOF arrives and this server is a replica.
-func (s *Server) finishHandover() {
-	if s.shutdown != nil && s.shutdown.handover != nil && s.isReplica() {
-		s.shutdown.handover.done, s.shutdown.handover.giveUpAt = true, s.loop.Mono()+handoverTimeout
+// MasterChanged marks the handover as done when REPLICAOF arrives and this server is a replica.
+func (s *Sequence) MasterChanged() {
+	if s.pending != nil && s.pending.handover != nil && !s.repl.IsMaster() {
+		s.pending.handover.done, s.pending.handover.giveUpAt = true, s.loop.Mono()+handoverTimeout
 	}
 }
