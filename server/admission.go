@@ -10,6 +10,7 @@ import (
 	"github.com/vedette-ha/vedette/replication"
 	"github.com/vedette-ha/vedette/server/command"
 	"github.com/vedette-ha/vedette/server/internal/admission"
+	"github.com/vedette-ha/vedette/server/internal/disconnect"
 	"github.com/vedette-ha/vedette/server/script"
 )
 
@@ -23,7 +24,7 @@ const rareConditions admission.State = 1<<admission.Mirroring | 1<<admission.Gat
 // that no copy can be out of date.
 func (s *Server) conditions(want admission.State) admission.State {
 	state := s.paused.Conditions() | s.noLoss.Conditions() |
-		admission.OutOfMemory.If(s.evicting.failed && s.cfg.MaxMemory > 0) |
+		admission.OutOfMemory.If(s.evictor.OutOfMemory()) |
 		admission.GateExpired.If(s.gate.Expired()) |
 		admission.Busy.If(s.scripts.busy.on) |
 		admission.Restoring.If(s.restores.Running()) |
@@ -101,7 +102,7 @@ func (c *session) admit(cmd *command.Command, args [][]byte, retried bool) error
 	case s.scripts.busy.on, c.multi != nil && cmd.Has(command.NoMulti):
 		obstacles &^= 1 << admission.OutOfMemory // as in Redis; a script keeps the result from its start
 	default:
-		s.evicting.failed = s.performEvictions() == evictFailed
+		s.evictor.MakeRoom()
 	}
 	state := s.conditions(obstacles) | c.conditions()
 	if state == 0 {
@@ -120,7 +121,7 @@ func (c *session) checkAccess(cmd *command.Command, args [][]byte) error {
 		}
 	}
 	if !c.authenticated && !cmd.Has(command.NoAuth) && !c.authSatisfied() {
-		s.stats.refusedFrom = c.source()
+		s.stats.RefusedFrom = c.source()
 		return resp.ErrNoAuth
 	}
 	if c.limited() {
@@ -164,7 +165,7 @@ func (c *session) verdictError(v admission.Verdict, cmd *command.Command) error 
 	case v.Condition == admission.Subscribed:
 		return resp.Errorf("ERR Can't execute '%s': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context", cmd.Full)
 	case v.Condition == admission.Partitioned:
-		c.closeAfter(closeUnconfirmed)
+		c.closeAfter(disconnect.Unconfirmed)
 	}
 	return v.Err(c.srv.conditionError)
 }

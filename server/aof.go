@@ -7,6 +7,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/text/bit"
 	"github.com/vedette-ha/vedette/replication"
 	"github.com/vedette-ha/vedette/server/appendonly"
+	"github.com/vedette-ha/vedette/server/internal/disconnect"
 	"github.com/vedette-ha/vedette/server/persist"
 )
 
@@ -77,7 +78,7 @@ func (s *Server) defersStream(c *session) bool {
 // as their master.
 func (s *Server) flushReplicas() {
 	for i := 0; i < len(s.repl.Consumers()); i++ { // a failed write removes a consumer
-		if c := s.repl.Consumers()[i].Owner.(*session); !c.wantWrite && c.closeASAP == notClosing && c.replica.State() == replication.Online {
+		if c := s.repl.Consumers()[i].Owner.(*session); !c.wantWrite && c.closeASAP == disconnect.None && c.replica.State() == replication.Online {
 			c.flush()
 		}
 	}
@@ -92,7 +93,7 @@ func (h aofHost) DropWaiting() {
 			s.hold(c)
 		}
 	}
-	if n := s.dropHeld(closeAOFFailure); n > 0 {
+	if n := s.dropHeld(disconnect.AOFFailure); n > 0 {
 		s.log.Warn().Int("clients", n).Msg("Disconnecting clients without a reply: their writes are not on disk")
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/vedette-ha/vedette/replication"
 	"github.com/vedette-ha/vedette/server/command"
 	"github.com/vedette-ha/vedette/server/internal/blocking"
+	"github.com/vedette-ha/vedette/server/internal/disconnect"
 	"github.com/vedette-ha/vedette/server/loop"
 )
 
@@ -22,11 +23,7 @@ const (
 	blockedSliced     = "search" // waiting for time-sliced work
 )
 
-// Errors sent to forcibly unblocked clients. The texts match Redis.
-var (
-	errUnblocked     = resp.Errorf("UNBLOCKED client unblocked via CLIENT UNBLOCK")
-	errUnblockedRole = resp.Errorf("UNBLOCKED force unblock from blocking operation, instance state changed (master -> replica?)")
-)
+var errUnblockedRole = resp.Errorf("UNBLOCKED force unblock from blocking operation, instance state changed (master -> replica?)")
 
 // blocked is the state of a blocked session. Further input accumulates in session.in.
 type blocked struct {
@@ -176,7 +173,7 @@ func (c *session) completeWait(reply func() error) {
 // such as Celery workers, exit on an error.
 func (s *Server) failWaits() {
 	isFailover := s.repl.FailoverState() != replication.NoFailover
-	s.eachSession(func(c *session) {
+	s.sessions.Each(func(c *session) {
 		switch {
 		case !c.awaitsReply(), c.blocked.kind == blockedShutdown && s.shutdown.WantsSuccessor():
 		case c.attrs.Redirect && s.cluster == nil && c.blocked.kind == blockedKeys:
@@ -185,9 +182,9 @@ func (s *Server) failWaits() {
 				c.failWait(s.errRedirect())
 			}
 		case isFailover:
-			c.close(closeDemoted)
+			c.close(disconnect.Demoted)
 		default:
-			c.closeAfter(closeDemoted)
+			c.closeAfter(disconnect.Demoted)
 			c.failWait(errUnblockedRole)
 		}
 	})
@@ -202,7 +199,7 @@ func (w keyWaiter) Retry(args [][]byte) {
 	c := w.c
 	if c.srv.loop.Poller.HungUp(c.conn) {
 		if !c.halfClose() { // either way it pops nothing: the element of a dead client would be lost
-			c.scheduleClose(closePeerHangup)
+			c.scheduleClose(disconnect.PeerHangup)
 		}
 		return
 	}

@@ -1,13 +1,12 @@
 package server
 
 import (
-	"fmt"
-
 	"github.com/vedette-ha/vedette/internal/acl"
 	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/command"
-	"github.com/vedette-ha/vedette/server/replies"
+	"github.com/vedette-ha/vedette/server/internal/clients"
+	"github.com/vedette-ha/vedette/server/internal/disconnect"
 )
 
 // clientCommands: https://redis.io/docs/latest/commands/?group=connection (CLIENT …)
@@ -18,7 +17,7 @@ func (s *Server) clientCommands() []command.Row {
 			return nil
 		}},
 		{Name: "CLIENT INFO", Run: func(ctx *command.Ctx) error {
-			ctx.Out.Verbatim("txt", string(sessionOf(ctx).describe(nil))+"\n")
+			ctx.Out.Verbatim("txt", s.sessions.Describe(sessionOf(ctx))+"\n")
 			return nil
 		}},
 		{Name: "CLIENT CAPA", Run: func(ctx *command.Ctx) error {
@@ -32,8 +31,8 @@ func (s *Server) clientCommands() []command.Row {
 		}},
 		{Name: "CLIENT PAUSE", Run: func(ctx *command.Ctx) error { return s.paused.ClientPause(ctx, sessionOf(ctx).sentinel) }},
 		{Name: "CLIENT UNPAUSE", Run: s.paused.ClientUnpause},
-		{Name: "CLIENT UNBLOCK", Run: s.cmdClientUnblock},
-		{Name: "CLIENT TRACKING", Run: s.cmdClientTracking},
+		{Name: "CLIENT UNBLOCK", Run: s.sessions.Unblock},
+		{Name: "CLIENT TRACKING", Run: func(ctx *command.Ctx) error { return s.tracker.Command(ctx, sessionOf(ctx)) }},
 		{Name: "CLIENT CACHING", Run: func(ctx *command.Ctx) error {
 			if err := sessionOf(ctx).tracks.SetCaching(ctx.Args[2]); err != nil {
 				return err
@@ -68,45 +67,6 @@ func (s *Server) clientCommands() []command.Row {
 	return rows
 }
 
-// CLIENT LIST [filter ...]
-//
-// A user who lacks the permission gets here only with client-list-without-permission own.
-func (s *Server) cmdClientList(ctx *command.Ctx) error {
-	c, clients := sessionOf(ctx), s.clients()
-	if c.limited() && c.aclDenial(ctx.Cmd, ctx.Args, ctx.DBIndex).Reason != acl.Allowed {
-		// A session that has yet to authenticate has the default user, but may be anyone's.
-		clients.Visible = func(o *session) bool { return o.owner() == c.user && o.authSatisfied() }
-	}
-	return clients.List(ctx.Out, c, ctx.Args)
-}
-
-// CLIENT KILL addr | filter ...
-func (s *Server) cmdClientKill(ctx *command.Ctx) error {
-	c, clients := sessionOf(ctx), s.clients()
-	if c.sentinel {
-		s.endGrace() // this is a sentinel's last failover step, so writes need not stay paused any longer
-	}
-	// The sentinels' TLS handshakes would delay those of the replicas and clients. They need not
-	// reconnect: the Raft log tells them about the promotion, and the term fences their late commands.
-	sparesSentinels, namesTunnels := c.sentinel && s.noLoss.IsMaster(), mayKillTunnels(ctx.Args)
-	clients.Each = func(visit func(*session)) {
-		s.eachSession(func(o *session) {
-			switch {
-			case sparesSentinels && frontend.IsSentinelName(o.attrs.Name):
-			case o.isTunnel() && (!namesTunnels || o.carries(c)):
-			default:
-				visit(o)
-			}
-		})
-	}
-	end := clients.End
-	clients.End = func(victim *session, self bool) {
-		c.noteKill(victim)
-		end(victim, self)
-	}
-	return clients.Kill(ctx.Out, c, ctx.Args)
-}
-
 // CLIENT IMPORT-SOURCE ON | OFF
 //
 // ON needs import-mode, which cannot be enabled.
@@ -121,135 +81,80 @@ func cmdImportSource(ctx *command.Ctx) error {
 	return nil
 }
 
-// clients exposes the sessions to CLIENT LIST and CLIENT KILL.
-func (s *Server) clients() *frontend.Clients[*session] {
-	return &frontend.Clients[*session]{
-		Each: s.eachSession,
-		Get: func(id int64) (*session, bool) {
-			c := s.sessions.Get(uint64(id))
-			return c, c != nil
-		},
-		Users: s.users,
-		ID:    func(c *session) int64 { return int64(c.id) },
-		Type:  (*session).typeName, Addr: (*session).addr, LocalAddr: (*session).localAddr,
-		User: (*session).owner, Age: (*session).age,
-		Line: func(b []byte, c *session) []byte { return c.describe(b) },
-		End: func(c *session, self bool) {
-			if self {
-				c.closeAfter(closeKilled)
-			} else {
-				c.close(closeKilled)
-			}
-		},
+// CLIENT LIST [filter ...]
+//
+// A user who lacks the permission gets here only with client-list-without-permission own.
+func (s *Server) cmdClientList(ctx *command.Ctx) error {
+	c := sessionOf(ctx)
+	return s.sessions.List(ctx, c, s.users, c.limited() && c.aclDenial(ctx.Cmd, ctx.Args, ctx.DBIndex).Reason != acl.Allowed)
+}
+
+// CLIENT KILL addr | filter ...
+func (s *Server) cmdClientKill(ctx *command.Ctx) error {
+	c := sessionOf(ctx)
+	if c.sentinel {
+		s.endGrace() // this is a sentinel's last failover step, so writes need not stay paused any longer
+	}
+	// The sentinels' TLS handshakes would delay those of the replicas and clients. They need not
+	// reconnect: the Raft log tells them about the promotion, and the term fences their late commands.
+	return s.sessions.Kill(ctx, c, s.users, c.sentinel && s.noLoss.IsMaster())
+}
+
+// The following methods implement clients.Session.
+
+func (c *session) Kill(by *session) {
+	if by.noteKill(c); by == c {
+		c.closeAfter(disconnect.Killed)
+	} else {
+		c.close(disconnect.Killed)
 	}
 }
 
-// owner returns the session's ACL user, or nil for the master link, which bypasses ACLs.
-func (c *session) owner() *acl.User {
-	if c.class == classMaster {
-		return nil
+func (c *session) Interrupt(err error) bool {
+	switch {
+	case !c.awaitsReply() || c.blocked.timedOut == nil:
+		return false
+	case err != nil:
+		c.failWait(err)
+	default:
+		c.endWait(c.blocked.timedOut)
 	}
-	return c.user
+	return true
 }
 
-// age returns the age of the session in seconds.
-func (c *session) age() int64 { return (c.srv.loop.TurnWall - c.created) / 1000 }
-
-// typeName returns the client type as named by CLIENT LIST TYPE and CLIENT KILL TYPE.
-func (c *session) typeName() string {
-	switch c.class {
-	case classReplica:
-		return "replica"
-	case classPubSub:
-		return "pubsub"
-	case classMaster:
-		return "master"
+func (c *session) Status() clients.Status {
+	s := clients.Status{
+		ID: c.id, Type: clients.Normal, Conn: c.conn, Attrs: &c.attrs, User: c.user, Subscriptions: &c.subs, Tracking: &c.tracks,
+		LastCommand: c.lastCmd, Created: c.created, LastActive: c.lastActive, DB: c.ctx.DBIndex, Watches: c.watches.Len(), Queued: -1,
+		Authenticated: c.authSatisfied(), RESP3: c.out.RESP3, Monitor: c.monitor, ReadsReplica: c.cluster.ReadsReplica,
+		NoTouch: c.ctx.NoTouch, WatchFailed: c.watches.Failed(), Blocked: c.isBlocked(), HasTimeout: c.awaitsReply() && c.blocked.timer != nil,
+		AwaitsWrite: c.wantWrite, ClosingAfterReply: c.closeAfterReply != disconnect.None, ClosingNow: c.closeASAP != disconnect.None,
+		Input: len(c.in), InputFree: cap(c.in) - len(c.in), InputMemory: cap(c.in) + c.sharedBytes, Arguments: c.argumentMemory(),
+		Transaction: c.multi.memory(), Output: c.pendingBytes(), ReplyBuffer: c.fit.Size, ReplyPeak: c.fit.Peak, Memory: c.memory(),
 	}
-	if c.isTunnel() {
-		return "tunnel"
+	switch {
+	case c.class == classReplica:
+		s.Type = clients.Replica
+	case c.class == classPubSub:
+		s.Type = clients.PubSub
+	case c.class == classMaster:
+		s.Type, s.User = clients.Master, nil
+	case c.isTunnel():
+		s.Type = clients.Tunnel
 	}
-	return "normal"
-}
-
-// flagLetters returns the flags field of CLIENT LIST, in the same order as Redis.
-func (c *session) flagLetters() string {
-	var b []byte
-	add := func(on bool, letter byte) {
-		if on {
-			b = append(b, letter)
-		}
-	}
-	add(c.monitor, 'O')
-	add(c.class == classReplica && !c.monitor, 'S')
-	add(c.class == classMaster, 'M')
-	add(c.subs.Count() > 0, 'P')
-	add(c.multi != nil, 'x')
-	add(c.isBlocked(), 'b')
-	add(c.tracks.On, 't')
-	add(c.tracks.Broken, 'R')
-	add(c.tracks.BCast, 'B')
-	add(c.watchDirty, 'd')
-	add(c.closeAfterReply != notClosing, 'c')
-	add(c.closeASAP != notClosing, 'A')
-	add(c.conn != nil && c.conn.Unix(), 'U')
-	add(c.cluster.ReadsReplica, 'r')
-	add(c.attrs.NoEvict, 'e')
-	add(c.ctx.NoTouch, 'T')
-	if len(b) == 0 {
-		return "N"
-	}
-	return string(b)
-}
-
-// describe appends the session's CLIENT LIST line, without a newline.
-func (c *session) describe(b []byte) []byte {
-	events := "r"
-	if c.wantWrite {
-		events = "rw"
-	}
-	multi := -1
 	if c.multi != nil {
-		multi = len(c.multi.cmds)
+		s.Queued = len(c.multi.cmds)
 	}
-	cmd, user, proto, fd := "NULL", c.user.Name(), 2, -1
-	if c.class == classMaster {
-		user = "(superuser)"
-	}
-	if c.lastCmd != nil {
-		cmd = c.lastCmd.Full
-	}
-	if c.out.RESP3 {
-		proto = 3
-	}
-	if c.conn != nil {
-		fd = c.conn.FD()
-	}
-	qbuf, qfree := len(c.in), cap(c.in)-len(c.in)
 	if c.sharedBytes > 0 {
-		qbuf, qfree = c.sharedBytes, readSize-c.sharedBytes
+		s.Input, s.InputFree = c.sharedBytes, readSize-c.sharedBytes
 	}
-	replPending := 0 // unsent bytes in the shared replication backlog
 	if c.replica != nil {
-		replPending = int(c.replica.Memory())
+		s.Backlog = int(c.replica.Memory())
 	}
-	first := min(c.pendingBytes(), replies.BufferMax)
-	overflow := c.pendingBytes() - first + replPending
-	now := c.srv.loop.TurnWall
-	b = fmt.Appendf(b, "id=%d addr=%s laddr=%s fd=%d name=%s age=%d idle=%d flags=%s db=%d sub=%d psub=%d ssub=%d"+
-		" multi=%d watch=%d qbuf=%d qbuf-free=%d argv-mem=%d multi-mem=%d rbs=%d rbp=%d obl=%d oll=%d omem=%d tot-mem=%d"+
-		" events=%s cmd=%s user=%s redir=%d resp=%d lib-name=%s lib-ver=%s",
-		c.id, c.addr(), c.localAddr(), fd, c.attrs.Name, c.age(), (now-c.lastActive)/1000, c.flagLetters(),
-		c.ctx.DBIndex, c.subs.Of(frontend.Channels), c.subs.Of(frontend.Patterns), c.subs.Of(frontend.Shards),
-		multi, len(c.watches), qbuf, qfree, c.argumentMemory(), c.multi.memory(), c.fit.Size, c.fit.Peak,
-		first, (overflow+replies.BufferMax-1)/replies.BufferMax, overflow, c.memory()+replPending,
-		events, cmd, user, c.tracks.Redir(), proto, c.attrs.LibName, c.attrs.LibVer)
-	if c.attrs.Redirect {
-		b = append(b, " capa=r"...)
-	}
-	return b
+	return s
 }
 
-func (c *session) localAddr() string {
+func (c *session) LocalAddr() string {
 	if c.conn == nil {
 		return ""
 	}
@@ -262,11 +167,10 @@ func (c *session) localAddr() string {
 // sessionSize is the approximate size of a session in bytes, excluding buffers.
 const sessionSize = 1024
 
-// Approximate overhead in bytes per queued command, watched key and subscription, excluding keys and
+// Approximate overhead in bytes per queued command and subscription, excluding keys and
 // names.
 const (
 	queuedSize       = 64
-	watchSize        = 192
 	subscriptionSize = 128
 )
 
@@ -276,7 +180,7 @@ func (c *session) memory() int {
 	if c.blocked != nil {
 		n += argumentBytes(c.blocked.args)
 	}
-	return n + len(c.watches)*watchSize + c.watchedBytes + c.subs.Count()*subscriptionSize + c.subs.Bytes()
+	return n + c.watches.Memory() + c.subs.Count()*subscriptionSize + c.subs.Bytes()
 }
 
 // argumentMemory returns the size in bytes of the running or blocked command's arguments.
@@ -297,22 +201,34 @@ func argumentBytes(args [][]byte) (n int) {
 	return n
 }
 
-// CLIENT UNBLOCK client-id [TIMEOUT | ERROR]
-func (s *Server) cmdClientUnblock(ctx *command.Ctx) error {
-	id, withError, err := frontend.ParseUnblock(ctx.Args)
-	if err != nil {
-		return err
+// account updates Server.buffers with the session's current memory usage. Call it whenever a buffer may have
+// grown or been released.
+func (c *session) account() {
+	var now clients.Charge
+	switch {
+	case c.closed:
+	case c.class == classReplica:
+		now = clients.Charge{Pool: clients.Replicas, Bytes: c.memory()}
+	case c.class == classMaster || c.attrs.NoEvict || c.conn == nil || c.isTunnel():
+		now = clients.Charge{Pool: clients.Exempt, Bytes: c.memory()}
+	default:
+		now = clients.Charge{Pool: clients.Evictable, Bytes: c.memory()}
 	}
-	target := s.sessions.Get(uint64(id))
-	if target == nil || !target.awaitsReply() || target.blocked.timedOut == nil {
-		ctx.Out.Int(0)
-		return nil
+	if r := c.resumable; r != nil {
+		c.srv.proxies.Account(r, min(r.Memory(), now.Bytes))
 	}
-	if withError {
-		target.failWait(errUnblocked)
-	} else {
-		target.endWait(target.blocked.timedOut)
+	c.srv.buffers.Update(c, &c.charge, now)
+}
+
+// evictSessions enforces maxmemory-clients.
+func (s *Server) evictSessions() {
+	if s.cfg.MaxMemoryClients != 0 {
+		s.buffers.Evict(s.cfg, (*session).evict)
 	}
-	ctx.Out.Int(1)
-	return nil
+}
+
+func (c *session) evict() {
+	if c != c.srv.scripts.run.client {
+		c.close(disconnect.Evicted)
+	}
 }

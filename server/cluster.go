@@ -3,10 +3,8 @@ package server
 import (
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/info"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/internal/slot"
-	"github.com/vedette-ha/vedette/internal/text/bit"
 	"github.com/vedette-ha/vedette/server/command"
 	"github.com/vedette-ha/vedette/server/node"
 	"github.com/vedette-ha/vedette/server/pace"
@@ -54,23 +52,6 @@ func (s *Server) masterNode() string {
 		return ""
 	}
 	return id
-}
-
-// infoCluster appends the Cluster section of INFO.
-func (s *Server) infoCluster(b []byte) []byte {
-	b = info.Append(b, "cluster_enabled", bit.Of(s.cluster != nil))
-	if s.cluster != nil {
-		b = s.cluster.AppendSupervision(s.cluster.AppendHeldSlots(b))
-	}
-	return b
-}
-
-// mode returns the server mode reported by INFO and HELLO.
-func (s *Server) mode() string {
-	if s.cluster != nil {
-		return "cluster"
-	}
-	return "standalone"
 }
 
 // notInCluster returns run or, in cluster mode, a handler that fails with text.
@@ -147,7 +128,7 @@ func (s *Server) redirectWaiting() {
 	if s.blockedCount == 0 {
 		return
 	}
-	s.eachSession(func(c *session) {
+	s.sessions.Each(func(c *session) {
 		b := c.blocked
 		if b == nil || b.wait == nil || s.cluster.Serves(b.cmd, b.args) {
 			return

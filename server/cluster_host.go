@@ -11,6 +11,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/tlsconfig"
 	"github.com/vedette-ha/vedette/server/command"
 	"github.com/vedette-ha/vedette/server/internal/admission"
+	"github.com/vedette-ha/vedette/server/internal/disconnect"
 	"github.com/vedette-ha/vedette/server/internal/pauses"
 	"github.com/vedette-ha/vedette/server/keyspace"
 	"github.com/vedette-ha/vedette/server/node"
@@ -21,10 +22,10 @@ import (
 type nodeHost struct{ s *Server }
 
 func (h nodeHost) Greet(ctx context.Context, nc net.Conn) (net.Conn, error) {
-	return h.s.tlsHandshake(ctx, nc)
+	return h.s.transport.Handshake(ctx, nc)
 }
 
-func (h nodeHost) Dialer(tls bool) tlsconfig.Dial { return h.s.dialerFor(tls, h.s.dialFromSource) }
+func (h nodeHost) Dialer(tls bool) tlsconfig.Dial { return h.s.transport.PeerDialer(tls) }
 
 func (h nodeHost) Replicate() { h.s.replicator.Apply() }
 
@@ -79,17 +80,7 @@ func (h nodeHost) Left(elsewhere func(name string) bool) {
 	s := h.s
 	s.redirectWaiting()
 	s.pubsub.DropShardChannels(elsewhere)
-	var affected []*session
-	for key, watching := range s.watched[0] {
-		if elsewhere(key) {
-			for c := range watching.All() {
-				affected = append(affected, c)
-			}
-		}
-	}
-	for _, c := range affected {
-		c.markWatchDirty()
-	}
+	s.watches.Moved(elsewhere)
 }
 
 // The following methods implement node.Client.
@@ -97,7 +88,7 @@ func (h nodeHost) Left(elsewhere func(name string) bool) {
 func (c *session) InCluster() *node.ClientState { return &c.cluster }
 func (c *session) Name() string                 { return c.attrs.Name }
 func (c *session) InExec() bool                 { return c.inExec }
-func (c *session) HangUp()                      { c.close(closePeerHangup) }
+func (c *session) HangUp()                      { c.close(disconnect.PeerHangup) }
 func (c *session) AwaitCopies()                 { c.accessedKeys = c.accessedKeys || c.srv.noLoss.IsMaster() }
 
 func (c *session) CameByTLS() bool {

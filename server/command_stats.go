@@ -5,15 +5,16 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/frontend"
+	"github.com/vedette-ha/vedette/internal/info"
 	"github.com/vedette-ha/vedette/server/command"
 	"github.com/vedette-ha/vedette/server/slow"
 )
 
 // account records a completed command in the statistics, slow log, latency monitor and hot-key tracker.
 func (s *Server) account(c *session, cmd *command.Command, args [][]byte, took time.Duration, replyBytes int) {
-	s.stats.commands++
+	s.stats.Commands++
 	if c.sentinel || c.class == classReplica || strings.HasPrefix(c.attrs.Name, frontend.SentinelName) {
-		s.stats.internalCommands++
+		s.stats.InternalCommands++
 	}
 	c.calls++
 	cmd.Stats.Record(took, s.cfg.LatencyTracking)
@@ -36,7 +37,7 @@ func (s *Server) account(c *session, cmd *command.Command, args [][]byte, took t
 }
 
 func (s *Server) logEntry(c *session, cmd *command.Command, args [][]byte, took time.Duration) slow.Entry {
-	return slow.Entry{At: s.loop.TurnWall / 1000, Took: took, Args: s.redactArgs(cmd, args), Addr: c.addr(), Name: c.attrs.Name}
+	return slow.Entry{At: s.loop.TurnWall / 1000, Took: took, Args: s.redactArgs(cmd, args), Addr: c.Addr(), Name: c.attrs.Name}
 }
 
 // requestBytes estimates the RESP size of a command, counting each length prefix as one digit.
@@ -46,4 +47,18 @@ func requestBytes(args [][]byte) int64 {
 		n += len(arg)
 	}
 	return int64(n)
+}
+
+// blockedOnDisk notes a disk operation that ran on the event loop.
+func (s *Server) blockedOnDisk(took time.Duration) {
+	if s.requests.diskTime += took; took >= slow.BlameThreshold {
+		s.stats.Stalls.Spent(info.StallDisk, "", took, true)
+	}
+}
+
+// recordLatency reports a non-command event to the latency monitor.
+func (s *Server) recordLatency(event string, took time.Duration) {
+	if s.latency.Wants(took) {
+		s.latency.Add(event, s.loop.TurnWall, took)
+	}
 }

@@ -4,7 +4,6 @@ import (
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/command"
 	"github.com/vedette-ha/vedette/server/config"
-	"github.com/vedette-ha/vedette/server/slow"
 )
 
 // configCommands: https://redis.io/docs/latest/commands/config/
@@ -45,7 +44,7 @@ func (s *Server) cmdConfigSet(ctx *command.Ctx) error {
 		pairs = append(pairs, config.Pair{Name: names[len(names)-1], Value: string(ctx.Args[i+1])})
 	}
 	by := config.SetContext{Loading: s.loads.Active() || s.restores.Running(), Local: sessionOf(ctx).isLocal()}
-	record := s.watchSettings(sessionOf(ctx), names)
+	record := s.changeLog.WatchSettings(sessionOf(ctx), names)
 	if err := s.cfg.Set(pairs, by); err != nil {
 		return err
 	}
@@ -74,12 +73,8 @@ func (s *Server) cmdConfigRewrite(ctx *command.Ctx) error {
 
 // CONFIG RESETSTAT
 func (s *Server) cmdConfigResetStat(ctx *command.Ctx) error {
-	data := s.space.Stats()
-	s.stats = stats{peakMemory: s.stats.peakMemory, lazyFreedBefore: data.LazyFreed, expiredPartsBefore: data.ExpiredParts,
-		relocatedBefore: data.Relocated, stalls: slow.Stalls{CPUTime: s.stats.stalls.CPUTime},
-		evictedScriptsBefore: s.code.Engine.Memory().Evicted}
-	s.lookups = command.Lookups{}
-	s.evicting.over = false
+	s.stats.Reset(s.space.Stats(), s.code.Engine.Memory().Evicted)
+	s.evictor.ResetStats()
 	s.aof.ResetStats()
 	s.snap.ResetStats()
 	s.requests.ResetTotals()

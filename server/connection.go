@@ -5,6 +5,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/frontend/tracking"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/command"
+	"github.com/vedette-ha/vedette/server/internal/disconnect"
 )
 
 // connectionCommands: https://redis.io/docs/latest/commands/?group=connection
@@ -113,7 +114,7 @@ func (c *session) writeHello() {
 	o.BulkString("id")
 	o.Int(int64(c.id))
 	o.BulkString("mode")
-	o.BulkString(s.mode())
+	o.BulkString(s.process.Mode())
 	o.BulkString("role")
 	if !s.isReplica() {
 		o.BulkString("master")
@@ -149,7 +150,7 @@ func (c *session) selectDB(i int) {
 
 // QUIT
 func cmdQuit(ctx *command.Ctx) error {
-	sessionOf(ctx).closeAfter(closeQuit)
+	sessionOf(ctx).closeAfter(disconnect.Quit)
 	ctx.Out.Status("OK")
 	return nil
 }
@@ -163,7 +164,7 @@ func cmdReset(ctx *command.Ctx) error {
 	}
 	s.discard(c)
 	s.pubsub.UnsubscribeAll(c)
-	s.setTracking(c, tracking.Mode{})
+	s.tracker.SetMode(c, tracking.Mode{})
 	s.removeMonitor(c)
 	s.restores.DiscardUpload(uploader{c}, "the client sent RESET")
 	c.selectDB(0)
@@ -182,7 +183,7 @@ func cmdReset(ctx *command.Ctx) error {
 func (s *Server) dropHTTP(c *session) {
 	if now := s.loop.Mono(); s.httpWarnedAt == 0 || now-s.httpWarnedAt >= resp.HTTPWarningPeriod {
 		s.httpWarnedAt = now
-		s.log.Warn().Msgf(resp.HTTPWarning, c.addr())
+		s.log.Warn().Msgf(resp.HTTPWarning, c.Addr())
 	}
-	c.close(closeHTTP)
+	c.close(disconnect.HTTP)
 }

@@ -1,13 +1,11 @@
 package server
 
 import (
-	"fmt"
 	"strconv"
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/info"
 	"github.com/vedette-ha/vedette/internal/resp"
-	"github.com/vedette-ha/vedette/internal/text/plural"
 	"github.com/vedette-ha/vedette/server/command"
 	"github.com/vedette-ha/vedette/server/indexes"
 )
@@ -41,11 +39,11 @@ func (s *Server) cmdFlushDB(ctx *command.Ctx) error {
 	if err != nil {
 		return err
 	}
-	s.touchAll(ctx.DBIndex, nil)
+	s.watches.Replacing(ctx.DBIndex, nil)
 	s.indexes.Clear()
 	s.logFlush(ctx, s.space.DB(ctx.DBIndex).Len())
 	ctx.AddDirty(s.space.Flush(ctx.DBIndex, async))
-	s.invalidateAll()
+	s.tracker.InvalidateAll()
 	s.keyWaits.SignalAll(ctx.DBIndex)
 	ctx.Effect(ctx.Args...) // even if empty: replicas may still have keys that expired here
 	ctx.Out.Status("OK")
@@ -69,24 +67,9 @@ func (s *Server) cmdFlushAll(ctx *command.Ctx) error {
 	return nil
 }
 
-// flushLog limits the log lines about FLUSHALL and FLUSHDB to maxFlushLines per flushLogPeriod.
-type flushLog struct {
-	lines      int // lines logged in this period
-	suppressed int // commands not logged in this period
-	keys       int // keys that those commands removed
-}
-
-const (
-	maxFlushLines  = 10
-	flushLogPeriod = time.Minute
-)
-
 // logFlush logs a client's FLUSHALL or FLUSHDB, which removes the given number of keys.
 func (s *Server) logFlush(ctx *command.Ctx, keys int) {
-	c, l := sessionOf(ctx), &s.flushLog
-	if c == s.scripts.caller {
-		c = s.scripts.run.client
-	}
+	c := sessionOf(ctx).client()
 	if c.class == classMaster {
 		return
 	}
@@ -97,40 +80,38 @@ func (s *Server) logFlush(ctx *command.Ctx, keys int) {
 		s.requests.removal = e
 		s.requests.misses.NoteRemoval()
 	}
-	if keys > 0 && l.lines < maxFlushLines {
-		s.recordChange(c, info.ChangeFlush, fmt.Sprintf("%s removed %d %s", ctx.Cmd.Name, keys, plural.Form(keys, "key", "keys")))
-	}
-	switch {
-	case l.lines == maxFlushLines:
-		l.suppressed, l.keys = l.suppressed+1, l.keys+keys
-		return
-	case l.lines == 0:
-		s.loop.After(flushLogPeriod, s.endFlushLogPeriod)
-	}
-	l.lines++
-	e := s.log.Warn().Str("client", c.identity()).Int("keys", keys)
-	if ctx.Cmd.Name == "FLUSHDB" {
-		e = e.Int("db", ctx.DBIndex)
-	}
-	e.Msg(ctx.Cmd.Name + " executed")
+	s.changeLog.Flushed(c, ctx, keys)
 }
 
-func (s *Server) endFlushLogPeriod() {
-	if l := s.flushLog; l.suppressed > 0 {
-		s.log.Warn().Int("commands", l.suppressed).Int("keys", l.keys).Msg("More FLUSHALL or FLUSHDB commands were executed in the last minute")
+// recordRemovals makes the commands that remove scripts, function libraries or search indexes record a change.
+func (s *Server) recordRemovals(families [][]command.Row) [][]command.Row {
+	removes := map[string]string{"SCRIPT FLUSH": "all cached scripts", "FUNCTION FLUSH": "all function libraries", "FUNCTION DELETE": "a function library",
+		"FT.DROPINDEX": "a search index", "FT.DROP": "a search index", "FT.ALIASDEL": "an alias of a search index"}
+	for _, rows := range families {
+		for i, row := range rows {
+			if what := removes[row.Name]; what != "" {
+				rows[i].Run = func(ctx *command.Ctx) error {
+					err := row.Run(ctx)
+					if err == nil && !ctx.Obey {
+						s.changeLog.Record(sessionOf(ctx), info.ChangeFlush, row.Name+" removed "+what)
+					}
+					return err
+				}
+			}
+		}
 	}
-	s.flushLog = flushLog{}
+	return families
 }
 
 // deleteAll empties all databases. The caller is responsible for propagation.
 func (s *Server) deleteAll(async bool) {
 	for i := range s.space.Databases() {
-		s.touchAll(i, nil)
+		s.watches.Replacing(i, nil)
 	}
 	s.indexes.Clear()
 	s.snap.AbortSave()
 	s.snap.Changes += s.space.FlushAll(async)
-	s.invalidateAll()
+	s.tracker.InvalidateAll()
 	for i := range s.space.Databases() {
 		s.keyWaits.SignalAll(i)
 	}
@@ -164,10 +145,10 @@ func parseInt32(arg []byte) (int64, bool) {
 }
 
 func (s *Server) swapDB(a, b int) {
-	s.touchAll(a, s.space.DB(b))
-	s.touchAll(b, s.space.DB(a))
+	s.watches.Replacing(a, s.space.DB(b))
+	s.watches.Replacing(b, s.space.DB(a))
 	s.space.SwapDB(a, b)
-	s.invalidateAll()
+	s.tracker.InvalidateAll()
 	s.keyWaits.SignalAll(a)
 	s.keyWaits.SignalAll(b)
 	if a == indexes.DB || b == indexes.DB {

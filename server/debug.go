@@ -1,8 +1,6 @@
 package server
 
 import (
-	"fmt"
-	"math/bits"
 	"os"
 	"slices"
 	"strings"
@@ -58,6 +56,7 @@ func (s *Server) cmdDebugChangeReplID(ctx *command.Ctx) error {
 // debugFlags holds the settings changed by DEBUG subcommands.
 type debugFlags struct {
 	cronPaused        bool
+	listLarge         int // QUICKLIST-PACKED-THRESHOLD
 	fixedReplyBuffers bool
 	replyPeakPeriod   int64 // ms; negative means the peak is never reset
 	skipChecksums     bool
@@ -86,7 +85,7 @@ func debugSwitch(set func(on bool)) func(*command.Ctx) error {
 // grow in place.
 func (s *Server) debugSwitches() []command.Row {
 	return []command.Row{
-		{Name: "SET-ACTIVE-EXPIRE", Run: debugSwitch(func(on bool) { s.activeExpire = on })},
+		{Name: "SET-ACTIVE-EXPIRE", Run: debugSwitch(func(on bool) { s.expiry.Disabled = !on })},
 		{Name: "PAUSE-CRON", Run: debugSwitch(func(on bool) { s.debug.cronPaused = on })},
 		{Name: "SET-SKIP-CHECKSUM-VALIDATION", Run: debugSwitch(func(on bool) {
 			s.debug.skipChecksums = on
@@ -95,48 +94,6 @@ func (s *Server) debugSwitches() []command.Row {
 		{Name: "SET-DISABLE-DENY-SCRIPTS", Run: debugSwitch(func(on bool) { s.debug.allowNoScript = on })},
 		{Name: "DICT-RESIZING", Run: debugSwitch(func(bool) {})},
 	}
-}
-
-// Client eviction groups sessions into power-of-two size buckets. The first bucket holds sizes below
-// 1<<evictionBucketMin bytes.
-const (
-	evictionBucketMin = 15
-	evictionBuckets   = 19
-)
-
-// DEBUG CLIENT-EVICTION
-func (s *Server) cmdDebugClientEviction(ctx *command.Ctx) error {
-	if len(ctx.Args) != 2 {
-		return debugging.Unknown(ctx)
-	}
-	if s.cfg.MaxMemoryClients == 0 {
-		return resp.Errorf("ERR maxmemory-clients is disabled.")
-	}
-	var bytes, count [evictionBuckets]int
-	s.eachSession(func(x *session) {
-		if x.evictable() {
-			i := min(max(bits.Len(uint(x.counted))-evictionBucketMin, 0), evictionBuckets-1)
-			bytes[i] += x.counted
-			count[i]++
-		}
-	})
-	var b []byte
-	for i := range evictionBuckets {
-		from, to := 0, fmt.Sprintf("- %10d", 1<<(evictionBucketMin+i)-1)
-		if i > 0 {
-			from = 1 << (evictionBucketMin + i - 1)
-		}
-		if i == evictionBuckets-1 {
-			to = "+           "
-		}
-		sep := " "
-		if i == evictionBuckets-1 {
-			sep = ""
-		}
-		b = fmt.Appendf(b, "bucket %10d%s%s: tot-mem: %10d, clients: %d\n", from, sep, to, bytes[i], count[i])
-	}
-	ctx.Out.Verbatim("txt", string(b))
-	return nil
 }
 
 // DEBUG REPLYBUFFER PEAK-RESET-TIME NEVER | RESET | milliseconds
@@ -179,8 +136,8 @@ func (s *Server) cmdDebugPlainThreshold(ctx *command.Ctx) error {
 	if err != nil || n > plainThresholdMax {
 		return resp.Errorf("ERR argument must be a memory value bigger than 1 and smaller than 4gb")
 	}
-	s.listLarge = int(n)
-	s.opt.ListLarge = s.listLarge
+	s.debug.listLarge = int(n)
+	s.opt.ListLarge = s.debug.listLarge
 	ctx.Out.Status("OK")
 	return nil
 }
@@ -297,4 +254,16 @@ func (s *Server) cmdDebugRestart(ctx *command.Ctx) error {
 	err = syscall.Exec(exe, os.Args, os.Environ())
 	s.log.Error().Err(err).Msg("Failed to restart the server")
 	return s.crash(syscall.SIGABRT)
+}
+
+// DEBUG CLIENT-EVICTION
+func (s *Server) cmdDebugClientEviction(ctx *command.Ctx) error {
+	if len(ctx.Args) != 2 {
+		return debugging.Unknown(ctx)
+	}
+	if s.cfg.MaxMemoryClients == 0 {
+		return resp.Errorf("ERR maxmemory-clients is disabled.")
+	}
+	ctx.Out.Verbatim("txt", s.buffers.Report())
+	return nil
 }

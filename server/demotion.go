@@ -7,6 +7,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/replication"
 	"github.com/vedette-ha/vedette/server/command"
+	"github.com/vedette-ha/vedette/server/internal/disconnect"
 	"github.com/vedette-ha/vedette/server/internal/pauses"
 )
 
@@ -66,7 +67,7 @@ func isRedirect(err error) bool { return strings.HasPrefix(err.Error(), redirect
 
 // dropStaleWriter disconnects the session after the replies to its earlier commands.
 func (c *session) dropStaleWriter() {
-	c.closeAfter(closeDemoted)
+	c.closeAfter(disconnect.Demoted)
 	c.queueOutput()
 }
 
@@ -75,7 +76,7 @@ func (s *Server) updateDemotion(master bool) {
 	d := &s.demotion
 	d.holding = !master && s.paused.Any() && !s.paused.Has(pauses.Gate)
 	failover := !master && s.repl.FailoverState() != replication.NoFailover
-	s.eachSession(func(c *session) {
+	s.sessions.Each(func(c *session) {
 		paused := c.isBlocked() && c.blocked.kind == blockedPaused
 		c.staleWriter = d.holding && paused || failover && c.written.At != 0 && c.id != d.requester && !c.sentinel
 	})

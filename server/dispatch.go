@@ -10,6 +10,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/command"
 	"github.com/vedette-ha/vedette/server/internal/beats"
+	"github.com/vedette-ha/vedette/server/internal/disconnect"
 	"github.com/vedette-ha/vedette/server/keyspace"
 	"github.com/vedette-ha/vedette/server/node"
 	"github.com/vedette-ha/vedette/server/slow"
@@ -156,7 +157,7 @@ func (c *session) dropSuppressedReply(cmd *command.Command, mark int) {
 		c.out.Buf = c.out.Buf[:min(mark, len(c.out.Buf))]
 	}
 	if c.class == classReplica && len(c.out.Buf) > mark {
-		c.close(closeReplicaReply) // the reply would corrupt the replication stream
+		c.close(disconnect.ReplicaReply) // the reply would corrupt the replication stream
 	}
 }
 
@@ -233,11 +234,11 @@ func (s *Server) writeError(c *session, err error) *resp.Error {
 		if errors.As(err, new(*rdb.Fault)) {
 			s.scripts.faults++
 		}
-		s.log.Error().Err(err).Str("client", c.addr()).Msg("command failed unexpectedly")
+		s.log.Error().Err(err).Str("client", c.Addr()).Msg("command failed unexpectedly")
 		re = resp.ErrInternal
 	}
 	c.out.Error(re.Error())
-	s.stats.errorReply(re.Prefix())
+	s.stats.ErrorReply(re.Prefix())
 	c.countError()
 	if c.isMigrationSource() {
 		c.cluster.Receives.Fail(re)
@@ -275,8 +276,8 @@ func (s *Server) call(c *session, cmd *command.Command, args [][]byte) {
 		}
 	}
 	s.effects.leave()
-	if s.caches.sessions > 0 && cmd.Has(command.ReadOnly) {
-		s.trackReadKeys(c, cmd, args)
+	if s.tracker.Clients() > 0 && cmd.Has(command.ReadOnly) {
+		s.tracker.Read(c.client(), c.client().id, cmd, args)
 	}
 	s.reclaimScratch(ctx)
 	s.afterCall(c, cmd, args, start, c.outputEnd()-outputStart)
@@ -314,9 +315,9 @@ func (s *Server) afterCall(c *session, cmd *command.Command, args [][]byte, star
 	took := end - start
 	s.cmdMono = end
 	if s.effects.depth == 0 { // EXEC's duration already includes its commands
-		s.stats.commandTime += took
+		s.stats.CommandTime += took
 		if took >= slow.BlameThreshold {
-			s.stats.stalls.Spent(info.StallCommand, cmd.Full, took, cmd.Has(command.Admin))
+			s.stats.Stalls.Spent(info.StallCommand, cmd.Full, took, cmd.Has(command.Admin))
 		}
 	}
 	if len(s.monitors) > 0 && c.retrying == nil {

@@ -70,7 +70,7 @@ func (s *Server) recordFailingCommands() {
 		case !f.judged || calls == 0 || f.noScript && reloading:
 		case 2*f.failed <= calls, f.example.Text == info.WatchConflict && 10*f.failed < 9*calls: // retries are normal with WATCH
 			delete(s.requests.failing, cmd)
-		case f.undefined && s.changeLog.hasRemoval():
+		case f.undefined && s.changeLog.HasRemoval():
 			s.signals.Record(info.SignalFailingCommand, info.SignalRefusal, f.example)
 		case f.example.Text != "":
 			s.signals.Record(info.SignalFailingCommand, info.SignalProbe, f.example)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/server/config"
+	"github.com/vedette-ha/vedette/server/internal/changelog"
 	"github.com/vedette-ha/vedette/server/persist/aof/frail"
 )
 
@@ -22,16 +23,16 @@ func TestFlushesAreLogged(t *testing.T) {
 			}
 		}
 		run("CLIENT SETNAME app", "MSET a 1 b 2", "SELECT 1", "SET c 3", `EVAL "redis.call('FLUSHDB')" 0`, "FLUSHALL")
-		for range maxFlushLines {
+		for range changelog.MaxFlushLines {
 			run("SET a 1", "FLUSHALL")
 		}
-		time.Sleep(2 * flushLogPeriod)
+		time.Sleep(2 * changelog.FlushLogPeriod)
 		run("FLUSHDB")
 		f.shutdown()
 		for want, count := range map[string]int{
 			`name=app user=default","keys":1,"db":1,"message":"FLUSHDB executed"`: 1,
 			`name=app user=default","keys":2,"message":"FLUSHALL executed"`:       1,
-			`FLUSHALL executed`:     maxFlushLines - 1,
+			`FLUSHALL executed`:     changelog.MaxFlushLines - 1,
 			`"commands":2,"keys":2`: 1,
 			`"keys":0,"db":1`:       1,
 		} {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/vedette-ha/vedette/internal/testsupport/growth"
 	"github.com/vedette-ha/vedette/server/config"
+	"github.com/vedette-ha/vedette/server/internal/disconnect"
 )
 
 // looplessServer is a server whose event loop is driven manually by the test.
@@ -57,7 +58,7 @@ func (h looplessServer) exec(c *session, argv ...string) {
 	h.resumeSessions()
 	h.loop.RunTimers()
 	h.keyWaits.Serve()
-	h.sendBroadcasts()
+	h.tracker.SendBroadcasts()
 	h.flushOutputs()
 	h.evictSessions()
 }
@@ -65,7 +66,7 @@ func (h looplessServer) exec(c *session, argv ...string) {
 // closeAll disconnects the clients in random order.
 func (h looplessServer) closeAll(all []*session) {
 	for _, i := range rand.New(rand.NewPCG(1, 2)).Perm(len(all)) {
-		all[i].close(closePeerHangup)
+		all[i].close(disconnect.PeerHangup)
 	}
 }
 
@@ -289,7 +290,7 @@ func TestCostGrowsWithTheWork(t *testing.T) {
 			return func() {
 				h.space.SetNow(h.loop.TurnWall + 1000)
 				for h.space.DB(0).Len() > 0 {
-					h.expireCycle()
+					h.expiry.Run(h.cronPeriod())
 				}
 			}
 		}},

@@ -5,6 +5,7 @@ import (
 	"io"
 
 	"github.com/vedette-ha/vedette/internal/netpoll"
+	"github.com/vedette-ha/vedette/server/internal/disconnect"
 )
 
 // A client may close its sending side and keep reading, as `nc -N` does. Its replies may be held at that time, so
@@ -13,7 +14,7 @@ import (
 // readFailed ends the session after a read has returned err.
 func (c *session) readFailed(err error) {
 	if c.noteHangup(); !errors.Is(err, io.EOF) || !c.halfClose() {
-		c.close(closePeerHangup)
+		c.close(disconnect.PeerHangup)
 	}
 }
 
@@ -21,11 +22,11 @@ func (c *session) readFailed(err error) {
 // that output, and returns true. As in Redis, a blocked command gets no reply.
 func (c *session) halfClose() bool {
 	// A proxy never half-closes a session that it can resume. A migration source closes to abort the import.
-	if c.pendingBytes() == 0 || !c.isClient() || c.resumable != nil || c.closeAfterReply == closeTunnel || c.isMigrationSource() {
+	if c.pendingBytes() == 0 || !c.isClient() || c.resumable != nil || c.closeAfterReply == disconnect.Tunnel || c.isMigrationSource() {
 		return false
 	}
 	c.cancelBlock()
-	c.closeAfter(closePeerHangup)
+	c.closeAfter(disconnect.PeerHangup)
 	c.pauseRead(true)
 	c.queueOutput()
 	c.srv.halfClosed.Set(c, struct{}{})
@@ -36,7 +37,7 @@ func (c *session) halfClose() bool {
 // connection, so a session that will not read again must be closed here.
 func (c *session) closeIfReset() {
 	if c.srv.halfClosed.Has(c) && netpoll.Broken(c.conn) {
-		c.close(closePeerHangup)
+		c.close(disconnect.PeerHangup)
 	}
 }
 
@@ -47,6 +48,6 @@ func (s *Server) evictHalfClosed() {
 		if s.regularSessions() < s.cfg.MaxClients {
 			return
 		}
-		c.close(closePeerHangup)
+		c.close(disconnect.PeerHangup)
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/info"
 	"github.com/vedette-ha/vedette/server/internal/admission"
 	"github.com/vedette-ha/vedette/server/internal/beats"
+	"github.com/vedette-ha/vedette/server/internal/disconnect"
 )
 
 // heartbeats connects the event loop to package beats.
@@ -22,7 +23,7 @@ type heartbeats struct {
 // initHeartbeats must run after the users are created, and before commands are renamed.
 func (s *Server) initHeartbeats() {
 	h := &s.heartbeats
-	h.vitals.RunID, h.vitals.Now, h.vitals.Disk, h.vitals.Master = s.runID, s.loop.Mono, s.aof.Ops, s.link.DescribeMaster
+	h.vitals.RunID, h.vitals.Now, h.vitals.Disk, h.vitals.Master = s.process.RunID, s.loop.Mono, s.aof.Ops, s.link.DescribeMaster
 	allows := func(name string) func(*acl.User) bool {
 		r := s.table.Original([]byte(name)).ACLRequest([][]byte{[]byte(name)}, nil)
 		return func(u *acl.User) bool { return u.Check(&r).Reason == acl.Allowed }
@@ -65,7 +66,7 @@ func (s *Server) writeFault() info.WriteFault {
 // reclaimScreened creates sessions for the connections that were screened during a stall.
 func (s *Server) reclaimScreened() {
 	for _, screened := range s.heartbeats.screen.Reclaim() {
-		id := s.lastSessionID + 1
+		id := s.sessions.NextID()
 		s.connect(screened.Conn)
 		if c := s.sessions.Get(id); c != nil && len(screened.Input) > 0 {
 			c.in, c.resuming = screened.Input, true
@@ -92,11 +93,11 @@ func (c *session) subscribeToHeartbeats() {
 	if err := s.heartbeats.publisher.Admit(c.user); err != nil {
 		c.borrowOutput()
 		s.replyError(c, err)
-		c.closeAfter(closeHeartbeats)
+		c.closeAfter(disconnect.Heartbeats)
 		return
 	}
 	s.collector.KeepSpareThread()
 	s.heartbeats.publisher.Serve(s.loop.Context(), c.user, slices.Clone(c.out.Buf[c.sent:]), s.loop.Poller.Detach(c.conn))
 	c.conn = nil
-	c.close(closeHeartbeats)
+	c.close(disconnect.Heartbeats)
 }

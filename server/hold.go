@@ -4,6 +4,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/info"
 	"github.com/vedette-ha/vedette/server/appendonly"
 	"github.com/vedette-ha/vedette/server/command"
+	"github.com/vedette-ha/vedette/server/internal/disconnect"
 	"github.com/vedette-ha/vedette/server/internal/held"
 )
 
@@ -120,7 +121,7 @@ func (s *Server) releaseSentinels(promoter *session) {
 
 // dropHeld disconnects all held clients. It is used when their writes cannot become durable and so must
 // not be acknowledged.
-func (s *Server) dropHeld(reason closeReason) (dropped int) {
+func (s *Server) dropHeld(reason disconnect.Reason) (dropped int) {
 	for _, o := range s.held.TakeAll() {
 		switch c := o.Client; {
 		case c.closed:

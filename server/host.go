@@ -22,21 +22,13 @@ func (s *Server) Touch(db int, key []byte) {
 	if s.indexes.On() {
 		s.indexes.Touch(db, key)
 	}
-	if s.caches.sessions > 0 {
-		s.trackedKeyChanged(key, s.running)
+	if s.tracker.Clients() > 0 {
+		s.tracker.Changed(key, s.running)
 	}
-	if !s.cfg.ReplicaReadOnly && s.isReplica() {
-		s.trackLocalExpire(db, key)
+	if !s.cfg.ReplicaReadOnly && s.isReplica() && s.running != nil && s.running.class != classMaster {
+		s.expiry.TrackLocal(db, key)
 	}
-	if len(s.watched[db]) == 0 {
-		return
-	}
-	if watching := s.watched[db][string(key)]; watching != nil {
-		_, ok := s.space.DB(db).Stored(key)
-		for _, w := range watching.All() {
-			w.touch(ok)
-		}
-	}
+	s.watches.Touch(db, key)
 }
 
 // Ready implements command.Host. It signals the clients blocked on key, without invalidating WATCHes.

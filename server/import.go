@@ -14,7 +14,6 @@ import (
 func (h restoreHost) Import(apply func(restore.Replayer) error) error {
 	s, client := h.s, h.s.running
 	c := s.newSession()
-	s.lastSessionID-- // internal sessions do not consume a client ID
 	c.authenticated, c.inExec, c.imports = true, true, true
 	s.running = c
 	defer func() { s.running = client }()
@@ -29,7 +28,7 @@ func (h restoreHost) Announce(message []byte, closing bool) {
 	if !closing {
 		return
 	}
-	s.eachSession(func(c *session) { // a blocked pop would take imported elements
+	s.sessions.Each(func(c *session) { // a blocked pop would take imported elements
 		if c.awaitsReply() && c.blocked.kind == blockedKeys && c.blocked.cmd.Has(command.Write) {
 			c.failWait(admission.ErrImporting)
 		}

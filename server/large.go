@@ -103,5 +103,5 @@ func (f *fullBuffers) giveBack(buf []byte) bool {
 
 // watchLargeBuffers tells the collector about large buffers that have left the backlog and the AOF.
 func (s *Server) watchLargeBuffers() {
-	s.collector.InTransit(s.repl.Stream().Memory() + int64(s.aof.Buffered()) + s.buffers.total())
+	s.collector.InTransit(s.repl.Stream().Memory() + int64(s.aof.Buffered()) + s.buffers.Total())
 }

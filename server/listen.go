@@ -1,10 +1,13 @@
 package server
 
 import (
+	"context"
 	"errors"
 	"net"
 
 	"github.com/vedette-ha/vedette/internal/frontend"
+	"github.com/vedette-ha/vedette/internal/web"
+	"github.com/vedette-ha/vedette/server/internal/endpoints"
 	"github.com/vedette-ha/vedette/server/internal/startup"
 )
 
@@ -41,8 +44,8 @@ func (s *Server) relistenTLS() error {
 	if s.customListeners != nil {
 		return nil
 	}
-	if s.identity.Load() == nil || !startup.UsesTLS(s.cfg) {
-		if err := s.tlsChanged(); err != nil {
+	if s.transport.Identity() == nil || !startup.UsesTLS(s.cfg) {
+		if err := s.transport.Reload(); err != nil {
 			return err
 		}
 	}
@@ -68,4 +71,26 @@ func (c *session) isLocal() bool {
 func isLoopback(addr string) bool {
 	host, _, err := net.SplitHostPort(addr)
 	return err == nil && net.ParseIP(host).IsLoopback()
+}
+
+// httpPort returns the HTTP endpoint for http-port. It is not listening yet.
+func (s *Server) httpPort() *web.Port {
+	e := &endpoints.Endpoints{Loop: &s.loop, Log: &s.log, Config: s.cfg, Table: s.table, Cluster: s.cluster,
+		Info: s.info, Refusal: s.refusal, Protected: s.protected}
+	return &web.Port{Handler: e.Handler, Admit: e.Admit, Log: s.log,
+		Listen: func(ctx context.Context, port int) ([]net.Listener, error) {
+			listenCfg := startup.ListenConfig(s.cfg)
+			listenCfg.Kind = "http"
+			return s.listeners.ListenOn(ctx, listenCfg, port)
+		}}
+}
+
+// openHTTP listens on http-port at the bind addresses. It uses TLS if tls-port is set.
+func (s *Server) openHTTP() error {
+	var handshake web.HandshakeFunc
+	if s.cfg.TLSPort > 0 {
+		handshake = s.listeners.Secure
+	}
+	s.signals.Release(httpPortSignal) // CONFIG SET reports its own failure
+	return s.http.Open(s.loop.Context(), s.cfg.HTTPPort, handshake)
 }

@@ -40,10 +40,10 @@ func (h loadHost) Settings() loader.Settings {
 func (h loadHost) Replace(with *keyspace.Space) {
 	s := h.s
 	for i := range s.space.Databases() {
-		s.touchAll(i, with.DB(i))
+		s.watches.Replacing(i, with.DB(i))
 	}
 	s.space.ReplaceAll(with)
-	s.invalidateAll()
+	s.tracker.InvalidateAll()
 }
 
 func (h loadHost) KeysLoaded() {
@@ -172,7 +172,7 @@ func (s *Server) restoreHistory(l *loading.Result, fromAOF bool) {
 		return
 	}
 	for _, e := range l.Dels { // replicas still have the keys that expired during the downtime
-		s.Effect(e.DB, s.expireCommand(), e.Key)
+		s.Effect(e.DB, deleteCommand(s.cfg.LazyFreeExpire), e.Key)
 		s.flushEffects()
 	}
 }
@@ -201,7 +201,7 @@ func (s *Server) loadReplica(path string, full *replication.FullSync, done func(
 			s.proxies.Clear()
 			s.restores.ForgetMarker()
 			s.space.FlushAll(true)
-			s.localExpires = nil
+			s.expiry.ForgetLocal()
 		}
 		done(err)
 	})
@@ -218,11 +218,11 @@ func (s *Server) dropData() {
 func (s *Server) dropKeysAndIndexes() {
 	s.indexes.Clear()
 	for i := range s.space.Databases() {
-		s.touchAll(i, nil)
+		s.watches.Replacing(i, nil)
 	}
 	s.space.FlushAll(true)
-	s.localExpires = nil
-	s.invalidateAll()
+	s.expiry.ForgetLocal()
+	s.tracker.InvalidateAll()
 }
 
 // player implements loader.Player. It restores function libraries and indexes, and replays AOF commands
@@ -243,7 +243,6 @@ func (s *Server) newPlayer(from loader.Source) *player {
 	}
 	if from.AppendOnly != nil {
 		p.c = s.newSession()
-		s.lastSessionID-- // internal sessions do not consume a client ID
 		p.c.class, p.c.authenticated = classMaster, true
 		p.c.ctx.Lookups = &p.lookups
 	}

@@ -43,14 +43,14 @@ func (s *Server) runEventLoop(ctx context.Context) error {
 		if len(s.requests.pending) > 0 {
 			s.advanceTimedRequests(now)
 		}
-		s.stats.iterations++
+		s.stats.Iterations++
 		s.lastIteration = now - s.loop.TurnMono
-		s.stats.loopTime += s.lastIteration
+		s.stats.LoopTime += s.lastIteration
 		var late time.Duration // time asleep beyond the poll timeout
 		if idle >= 0 {
 			late = max(0, s.loop.TurnMono-end-idle)
 		}
-		s.stats.stalls.EndIteration(s.loop.Started, now, late, s.lastIteration)
+		s.stats.Stalls.EndIteration(s.loop.Started, now, late, s.lastIteration)
 		s.sleeper.Turned(s.loop.TurnMono-end, now)
 		s.adjustIOThreads(now)
 		end = now
@@ -77,9 +77,11 @@ func (s *Server) finishIteration() {
 	s.indexes.Step()             // after the steps that modify keys
 	s.stepSliced()               // after indexing, so that queries see the changes
 	s.snap.Step(s.lastIteration) // after commands, so that this iteration's requests share a snapshot
-	s.stepEviction()             // the last step that modifies keys
-	s.sendBroadcasts()           // after eviction, so that invalidations cover every change
-	s.commitChanges()            // after the last step that modifies keys
+	if s.evictor.Step() {        // the last step that modifies keys
+		s.keyWaits.Serve()
+	}
+	s.tracker.SendBroadcasts() // after eviction, so that invalidations cover every change
+	s.commitChanges()          // after the last step that modifies keys
 	// After the last read command: requests the replica ACKs that prove this server was still the
 	// master.
 	s.stepNoLoss()
@@ -99,7 +101,7 @@ func (s *Server) adjustIOThreads(now time.Duration) {
 		if !s.threadScaler.Turned(now-s.loop.TurnMono, now) {
 			return
 		}
-		n = s.threadScaler.Decide(now, s.stats.commands, runtime.GOMAXPROCS(0))
+		n = s.threadScaler.Decide(now, s.stats.Commands, runtime.GOMAXPROCS(0))
 	}
 	if n == s.threads {
 		return
@@ -114,7 +116,7 @@ func (s *Server) adjustIOThreads(now time.Duration) {
 // pollTimeout returns how long the poller may block. It is zero while work is pending.
 func (s *Server) pollTimeout() time.Duration {
 	if s.snap.Scanning() || s.loads.Busy() || len(s.resumed) > 0 || len(s.yielded) > 0 || len(s.accepted) > 0 ||
-		len(s.sched.queue) > 0 || s.mayResumeWriters() || s.evicting.pending || s.indexes.Busy() || s.hasSlicedWork() {
+		len(s.sched.queue) > 0 || s.mayResumeWriters() || s.evictor.Pending() || s.indexes.Busy() || s.hasSlicedWork() {
 		return 0
 	}
 	idle := s.loop.IdleFor()
@@ -205,15 +207,15 @@ func (s *Server) readFrom(c *session) bool {
 			return false
 		}
 	}
-	s.stats.reads++
-	s.stats.threadedReads += uint64(min(s.threads, 1))
+	s.stats.Reads++
+	s.stats.ThreadedReads += uint64(min(s.threads, 1))
 	s.sleeper.Read(c.readAt, s.loop.TurnMono)
 	c.readAt = s.loop.TurnMono
-	s.stats.netIn += uint64(n)
+	s.stats.NetIn += uint64(n)
 	c.netIn += uint64(n)
 	c.lastActive = s.loop.TurnWall
 	if c.masterLink != nil {
-		s.stats.netReplIn += uint64(n)
+		s.stats.NetReplIn += uint64(n)
 		s.link.Received(n)
 	}
 	if fresh {

@@ -1,11 +1,10 @@
 package server
 
 import (
-	"fmt"
+	"math"
 
 	"github.com/vedette-ha/vedette/server/keyspace"
 	"github.com/vedette-ha/vedette/server/memory"
-	"github.com/vedette-ha/vedette/server/process"
 )
 
 // measureMemory sums the memory counters. It does not iterate over sessions or keys.
@@ -17,19 +16,19 @@ func (s *Server) measureMemory() *memory.Use {
 	}
 	m := memory.Measure(s.space, s.usedMemory()+aof+links)
 	m.AOF, m.ClusterLinks = aof, links
-	s.stats.peakMemory = max(s.stats.peakMemory, uint64(m.Used))
-	m.Peak, m.NotCounted, m.Stream = int64(s.stats.peakMemory), s.notCounted()+aof+links, s.repl.Stream().Memory()
+	s.stats.PeakMemory = max(s.stats.PeakMemory, uint64(m.Used))
+	m.Peak, m.NotCounted, m.Stream = int64(s.stats.PeakMemory), s.notCounted()+aof+links, s.repl.Stream().Memory()
 	m.Replicas, m.Backlog = s.replicationMemory()
-	m.Clients, m.Sessions = s.buffers.clients, s.sessions.Len()
-	m.ReplicaBuffers = s.buffers.replicas / int64(max(len(s.repl.Consumers()), 1))
-	m.Lua, m.Indexes, m.LazyFreedBefore = s.code.Engine.Memory(), s.indexes.Memory(), s.stats.lazyFreedBefore
+	m.Clients, m.Sessions = s.buffers.Clients(), s.sessions.Len()
+	m.ReplicaBuffers = s.buffers.Replicas() / int64(max(len(s.repl.Consumers()), 1))
+	m.Lua, m.Indexes, m.LazyFreedBefore = s.code.Engine.Memory(), s.indexes.Memory(), s.stats.LazyFreedBefore
 	return m
 }
 
 // usedMemory returns the bytes used by data, session buffers, the replication backlog and process
 // overhead. The counters are maintained incrementally, so it is cheap enough to call for every command.
 func (s *Server) usedMemory() int64 {
-	return s.space.Used() + s.buffers.total() + s.caches.keys.Memory() + s.repl.Stream().Memory() + s.code.Memory() + s.indexes.Memory() +
+	return s.space.Used() + s.buffers.Total() + s.tracker.Memory() + s.repl.Stream().Memory() + s.code.Memory() + s.indexes.Memory() +
 		s.proxies.TableMemory() + memory.Startup
 }
 
@@ -44,7 +43,7 @@ func (s *Server) footprint() keyspace.Stats {
 // notCounted returns the part of usedMemory that is exempt from maxmemory: pending replica output, which
 // evicting keys would only increase, and the receipts of proxy sessions, which have their own limit.
 func (s *Server) notCounted() int64 {
-	return s.buffers.replicas + max(s.repl.Stream().Memory()-s.repl.Stream().Size(), 0) + s.proxies.ReceiptMemory()
+	return s.buffers.Replicas() + max(s.repl.Stream().Memory()-s.repl.Stream().Size(), 0) + s.proxies.ReceiptMemory()
 }
 
 // replicationMemory returns the bytes used by replica sessions and by the backlog. If there are
@@ -53,9 +52,9 @@ func (s *Server) replicationMemory() (replicas, backlog int64) {
 	stream := s.repl.Stream()
 	beyond := stream.Memory() - stream.Size()
 	if beyond <= 0 || len(s.repl.Consumers()) == 0 {
-		return s.buffers.replicas, stream.Memory()
+		return s.buffers.Replicas(), stream.Memory()
 	}
-	return s.buffers.replicas + beyond, stream.Size()
+	return s.buffers.Replicas() + beyond, stream.Size()
 }
 
 // sampleMemory updates the peak reported by INFO memory.
@@ -64,15 +63,14 @@ func (s *Server) sampleMemory() {
 	s.measureMemory()
 }
 
-func (s *Server) infoMemory(b []byte) []byte { return s.measureMemory().AppendInfo(b, s.cfg) }
+// memoryOver returns the number of bytes in use above maxmemory.
+func (s *Server) memoryOver() int64 {
+	over := s.usedMemory() - s.notCounted() - int64(min(s.cfg.MaxMemory, math.MaxInt64))
+	return max(over, 0)
+}
 
-func (s *Server) infoCPU(b []byte) []byte {
-	for _, u := range []struct {
-		name string
-		of   process.Usage
-	}{{"", process.Own()}, {"_children", process.Children()}, {"_main_thread", process.Thread()}} {
-		b = fmt.Appendf(b, "used_cpu_sys%s:%.6f\r\n", u.name, u.of.System.Seconds())
-		b = fmt.Appendf(b, "used_cpu_user%s:%.6f\r\n", u.name, u.of.User.Seconds())
-	}
-	return s.infoThreads(b)
+// valueLimit implements command.Options.ValueLimit: maxmemory, less what eviction cannot free.
+func (s *Server) valueLimit() int64 {
+	fixed := memory.Startup + s.code.Memory() + min(s.repl.Stream().Memory(), s.repl.Stream().Size())
+	return int64(min(s.cfg.MaxMemory, math.MaxInt64)) - fixed
 }

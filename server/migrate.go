@@ -12,7 +12,7 @@ import (
 type migrateHost struct{ s *Server }
 
 func (h migrateHost) Dialer() client.DialFunc {
-	return client.DialFunc(h.s.dialerFor(h.s.cfg.TLS.Cluster, h.s.dial))
+	return client.DialFunc(h.s.transport.Dialer(h.s.cfg.TLS.Cluster))
 }
 
 func (h migrateHost) PauseWrites() {

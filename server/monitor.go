@@ -7,6 +7,7 @@ import (
 
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/command"
+	"github.com/vedette-ha/vedette/server/internal/disconnect"
 )
 
 // MONITOR
@@ -45,11 +46,11 @@ func (s *Server) feedMonitors(c *session, cmd *command.Command, args [][]byte) {
 func (s *Server) showMonitors(c *session, cmd *command.Command, args [][]byte) {
 	line := monitorLine(time.Now(), c, s.redactArgs(cmd, args))
 	for _, m := range s.monitors {
-		if m.closeAfterReply != notClosing {
+		if m.closeAfterReply != disconnect.None {
 			continue // the client is closing, for example after QUIT
 		}
 		if limit := s.cfg.ClientOutputBufferLimits[classPubSub].Hard; limit > 0 && m.limitedBytes() >= limit {
-			m.scheduleClose(closeHardLimit) // the Pub/Sub limit applies because other clients drive the output
+			m.scheduleClose(disconnect.HardLimit) // the Pub/Sub limit applies because other clients drive the output
 			continue
 		}
 		m.borrowOutput()
@@ -78,7 +79,7 @@ func (c *session) monitorAddr() string {
 	if c.conn != nil && c.conn.Unix() {
 		return "unix:" + c.srv.cfg.UnixSocket
 	}
-	return c.addr()
+	return c.Addr()
 }
 
 // appendQuoted appends b in quotes, escaping non-printable bytes as Redis does.

@@ -4,10 +4,9 @@ import (
 	"slices"
 
 	"github.com/vedette-ha/vedette/internal/info"
-	"github.com/vedette-ha/vedette/internal/ordered"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/command"
-	"github.com/vedette-ha/vedette/server/keyspace"
+	"github.com/vedette-ha/vedette/server/internal/disconnect"
 )
 
 // transaction holds the commands queued since MULTI.
@@ -30,17 +29,6 @@ type queued struct {
 	// input is the buffer that holds args if the command is large; see large.go. Otherwise args is a copy.
 	input []byte
 }
-
-// watchedKey is one key a session watches.
-type watchedKey struct {
-	c       *session
-	db      int
-	key     string
-	expired bool // already expired at WATCH time, so deleting it is not a change
-}
-
-// watchers maps each watched key of a database to the sessions watching it.
-type watchers map[string]*ordered.Map[*session, *watchedKey]
 
 // transactionCommands: https://redis.io/docs/latest/commands/?group=transactions
 func (s *Server) transactionCommands() []command.Row {
@@ -98,7 +86,7 @@ func (c *session) queue(cmd *command.Command, args [][]byte) {
 	c.multi.code = c.multi.code || c.runsCode(cmd)
 	c.out.Status("QUEUED")
 	if limit := c.srv.cfg.ClientQueryBufferLimit; limit > 0 && int64(c.multi.memory()) > limit && c.class != classMaster {
-		c.closeAfter(closeQueryLimit)
+		c.closeAfter(disconnect.QueryLimit)
 	}
 }
 
@@ -122,7 +110,7 @@ func cmdDiscard(ctx *command.Ctx) error {
 func (s *Server) discard(c *session) {
 	s.collector.Release(c.multi.memory())
 	c.multi = nil
-	s.unwatchAll(c)
+	s.watches.Reset(&c.watches)
 }
 
 // EXEC
@@ -133,7 +121,7 @@ func cmdExec(ctx *command.Ctx) error {
 	if tx == nil {
 		return resp.Errorf("ERR EXEC without MULTI")
 	}
-	changed := c.watchedChanged()
+	changed := s.watches.Changed(&c.watches)
 	c.execAccessedKeys = tx.keys || changed
 	s.discard(c)
 	if tx.dirty {
@@ -181,133 +169,17 @@ func cmdWatch(ctx *command.Ctx) error {
 	if c.multi != nil {
 		return resp.Errorf("ERR WATCH inside MULTI is not allowed")
 	}
-	if c.watchDirty {
-		ctx.Out.Status("OK") // EXEC is already certain to fail
-		return nil
-	}
 	for _, key := range ctx.Args[1:] {
-		c.srv.watch(c, ctx.DBIndex, key)
+		c.srv.watches.Add(&c.watches, ctx.DBIndex, key)
 	}
 	ctx.Out.Status("OK")
 	return nil
-}
-
-func (s *Server) watch(c *session, db int, key []byte) {
-	if s.watched[db] == nil {
-		s.watched[db] = make(watchers)
-	}
-	watching := s.watched[db][string(key)]
-	if watching == nil {
-		watching = new(ordered.Map[*session, *watchedKey])
-		s.watched[db][string(key)] = watching
-	}
-	if watching.Has(c) {
-		return
-	}
-	w := &watchedKey{c: c, db: db, key: string(key), expired: s.expiredAlready(db, key)}
-	watching.Set(c, w)
-	c.watches = append(c.watches, w)
-	c.watchedBytes += len(key)
-}
-
-// expiredAlready reports whether a key has expired but has not been deleted yet.
-func (s *Server) expiredAlready(db int, key []byte) bool {
-	e, ok := s.space.DB(db).Stored(key)
-	return ok && e.Expired()
 }
 
 // UNWATCH
 func cmdUnwatch(ctx *command.Ctx) error {
 	c := sessionOf(ctx)
-	c.srv.unwatchAll(c)
+	c.srv.watches.Reset(&c.watches)
 	ctx.Out.Status("OK")
 	return nil
-}
-
-// unwatchAll removes the session's watches and clears watchDirty.
-func (s *Server) unwatchAll(c *session) {
-	c.clearWatches()
-	c.watchDirty = false
-}
-
-func (c *session) clearWatches() {
-	for _, w := range c.watches {
-		c.watchedBytes -= len(w.key)
-		keys := c.srv.watched[w.db]
-		if watching := keys[w.key]; watching.Delete(c) && watching.Len() == 0 {
-			delete(keys, w.key)
-		}
-	}
-	c.watches = nil
-}
-
-// markWatchDirty makes the session's next EXEC fail and drops its watches, which are no longer needed.
-func (c *session) markWatchDirty() {
-	c.watchDirty = true
-	c.clearWatches()
-}
-
-// touchExpired is like Touch, for an expired key that is about to be deleted.
-func (s *Server) touchExpired(db int, key []byte) {
-	if s.indexes.On() {
-		s.indexes.Touch(db, key)
-	}
-	if s.caches.sessions > 0 {
-		s.trackedKeyChanged(key, nil)
-	}
-	s.keyWaits.SignalDeleted(db, key)
-	if watching := s.watched[db][string(key)]; watching != nil {
-		for _, w := range watching.All() {
-			w.touch(false)
-		}
-	}
-}
-
-// touch invalidates the watch, unless the change deletes a key that had already expired at WATCH time.
-func (w *watchedKey) touch(exists bool) {
-	if w.expired && !exists {
-		w.expired = false
-		return
-	}
-	w.c.markWatchDirty()
-}
-
-// touchAll updates the watches on db before its contents are replaced by next (SWAPDB, full sync), or
-// flushed if next is nil.
-func (s *Server) touchAll(db int, next *keyspace.DB) {
-	for key, watching := range s.watched[db] {
-		_, inOld := s.space.DB(db).Stored([]byte(key))
-		var e keyspace.Entry
-		inNew := false
-		if next != nil {
-			e, inNew = next.Stored([]byte(key))
-		}
-		for _, w := range watching.All() {
-			w.datasetSwapped(inOld, inNew, inNew && e.Expired())
-		}
-	}
-}
-
-// datasetSwapped invalidates the watch if the key is live in the old or the new dataset. inOld and
-// inNew say where the key is stored; expired refers to the new dataset. An already expired key counts
-// as missing.
-func (w *watchedKey) datasetSwapped(inOld, inNew, expired bool) {
-	if inNew && !expired || inOld && !w.expired {
-		w.c.markWatchDirty()
-		return
-	}
-	w.expired = inNew
-}
-
-// watchedChanged reports whether a watched key changed or expired since WATCH.
-func (c *session) watchedChanged() bool {
-	if c.watchDirty {
-		return true
-	}
-	for _, w := range c.watches {
-		if !w.expired && c.srv.expiredAlready(w.db, []byte(w.key)) {
-			return true
-		}
-	}
-	return false
 }

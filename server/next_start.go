@@ -132,7 +132,7 @@ func (c *startChecker) checkLogin(ctx context.Context, now, next *config.Config)
 	addr := net.JoinHostPort(now.ReplicaOf.Host, strconv.Itoa(now.ReplicaOf.Port))
 	if login := [3]string{addr, next.MasterUser, next.MasterAuth}; login != c.login || time.Since(c.loginAt) > loginRetryInterval {
 		c.login, c.loginAt, c.loginErr = login, time.Now(), nil
-		conn, err := client.Dial(ctx, "tcp", addr, client.Options{Dial: c.s.dialMaster, Username: next.MasterUser, Password: next.MasterAuth})
+		conn, err := client.Dial(ctx, "tcp", addr, client.Options{Dial: c.s.transport.DialReplication, Username: next.MasterUser, Password: next.MasterAuth})
 		if err == nil {
 			_, err = conn.Do(ctx, "PING")
 			conn.Close()

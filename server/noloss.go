@@ -6,6 +6,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/failpoint"
 	"github.com/vedette-ha/vedette/server/command"
 	"github.com/vedette-ha/vedette/server/internal/admission"
+	"github.com/vedette-ha/vedette/server/internal/disconnect"
 )
 
 // This file applies no-loss mode to sessions.
@@ -44,7 +45,7 @@ func (h noLossHost) CloseOverdue() {
 			break
 		}
 		if c := o.Client; !c.closed && !c.awaitsFullSync && s.noLoss.AwaitsReplicas(o.Await()) {
-			c.close(closeUnconfirmed)
+			c.close(disconnect.Unconfirmed)
 			closed++
 		}
 	}
@@ -56,10 +57,10 @@ func (h noLossHost) CloseOverdue() {
 // Deposed disconnects clients after this server loses the master role. Their held replies can no longer
 // be confirmed, and they must ask a sentinel for the new master.
 func (h replicatorHost) Deposed() {
-	dropped := h.s.dropHeld(closeDeposed)
-	h.s.eachSession(func(c *session) {
+	dropped := h.s.dropHeld(disconnect.Deposed)
+	h.s.sessions.Each(func(c *session) {
 		if c.accessedKeys || c.class == classNormal && !c.sentinel && !c.isTunnel() && c != h.s.running {
-			c.close(closeDeposed)
+			c.close(disconnect.Deposed)
 			dropped++
 		}
 	})

@@ -5,6 +5,7 @@ import (
 
 	"github.com/vedette-ha/vedette/internal/netpoll"
 	"github.com/vedette-ha/vedette/internal/rope"
+	"github.com/vedette-ha/vedette/server/internal/disconnect"
 	"github.com/vedette-ha/vedette/server/replies"
 )
 
@@ -13,7 +14,7 @@ func (c *session) queueOutput() {
 	if len(c.out.Buf) > eagerAccountingSize {
 		c.account()
 	}
-	if c.outQueued || (c.pendingBytes() == 0 && c.closeAfterReply == notClosing) {
+	if c.outQueued || (c.pendingBytes() == 0 && c.closeAfterReply == disconnect.None) {
 		return
 	}
 	c.outQueued = true
@@ -37,9 +38,9 @@ func (c *session) flush() {
 		return
 	}
 	c.setWantWrite(false)
-	if c.closeAfterReply == closeTunnel {
+	if c.closeAfterReply == disconnect.Tunnel {
 		c.becomeTunnel()
-	} else if c.closeAfterReply != notClosing {
+	} else if c.closeAfterReply != disconnect.None {
 		c.close(c.closeAfterReply)
 	}
 }
@@ -51,20 +52,20 @@ const maxWritePerFlush = 1 << 20
 // write sends the next n bytes of output. It returns false if the write was partial or the session was
 // closed.
 func (c *session) write(n int) bool {
-	c.srv.stats.writes++
-	c.srv.stats.threadedWrites += uint64(min(c.srv.threads, 1))
+	c.srv.stats.Writes++
+	c.srv.stats.ThreadedWrites += uint64(min(c.srv.threads, 1))
 	for budget := maxWritePerFlush; n > 0; {
 		buf := c.firstOutput()
 		written, err := c.conn.Send(buf[c.sent:min(c.sent+n, len(buf))])
 		if err != nil && !errors.Is(err, netpoll.ErrAgain) {
-			c.close(closePeerHangup)
+			c.close(disconnect.PeerHangup)
 			return false
 		}
 		n -= written
 		budget -= written
 		c.sent += written
 		c.netOut += uint64(written)
-		c.srv.stats.netOut += uint64(written)
+		c.srv.stats.NetOut += uint64(written)
 		if written > 0 {
 			c.lastActive = c.srv.loop.TurnWall
 		}
@@ -205,13 +206,13 @@ func (c *session) checkOutputLimit() {
 		return // replicas are limited by their lag instead; see replica.go
 	}
 	if c.exceedsUnauthLimit(c.pendingBytes()) {
-		c.close(closeHardLimit)
+		c.close(disconnect.HardLimit)
 		return
 	}
 	limit := c.srv.cfg.ClientOutputBufferLimits[c.class]
 	n := c.limitedBytes()
 	if limit.Hard > 0 && n >= limit.Hard {
-		c.close(closeHardLimit)
+		c.close(disconnect.HardLimit)
 		return
 	}
 	if limit.Soft == 0 || n < limit.Soft {
@@ -223,25 +224,25 @@ func (c *session) checkOutputLimit() {
 		c.softSince = now
 	}
 	if now-c.softSince > limit.SoftSeconds*1000 {
-		c.close(closeSoftLimit)
+		c.close(disconnect.SoftLimit)
 	}
 }
 
 // checkHardLimit schedules the session for closing if it exceeds its hard output limit. Unlike
 // checkOutputLimit, it is safe to call during message delivery, because the close is deferred.
 func (c *session) checkHardLimit() {
-	if c.closeASAP != notClosing || c.class == classMaster || c.class == classReplica {
+	if c.closeASAP != disconnect.None || c.class == classMaster || c.class == classReplica {
 		return
 	}
 	limit := c.srv.cfg.ClientOutputBufferLimits[c.class].Hard
 	if limit > 0 && c.limitedBytes() >= limit {
-		c.scheduleClose(closeHardLimit)
+		c.scheduleClose(disconnect.HardLimit)
 	}
 }
 
 // scheduleClose closes the session at the end of this event-loop iteration, discarding its output.
-func (c *session) scheduleClose(reason closeReason) {
-	if c.closeASAP == notClosing {
+func (c *session) scheduleClose(reason disconnect.Reason) {
+	if c.closeASAP == disconnect.None {
 		c.closeASAP = reason
 		c.srv.closeQueue = append(c.srv.closeQueue, c)
 	}
@@ -255,9 +256,13 @@ func (s *Server) fitReplyBuffer(c *session) {
 	}
 	switch c.fit.Adjust() {
 	case -1:
-		s.stats.replyShrinks++
+		s.stats.ReplyShrinks++
 	case 1:
-		s.stats.replyExpands++
+		s.stats.ReplyExpands++
 	}
 	c.fit.Forget(s.loop.TurnWall, s.debug.replyPeakPeriod, c.outputEnd())
 }
+
+// eagerAccountingSize is the output size in bytes above which queueOutput updates the memory
+// accounting. Smaller buffers are counted after the session's input is processed.
+const eagerAccountingSize = 64 << 10

@@ -11,6 +11,7 @@ import (
 	"github.com/vedette-ha/vedette/server/command"
 	"github.com/vedette-ha/vedette/server/config"
 	"github.com/vedette-ha/vedette/server/internal/admission"
+	"github.com/vedette-ha/vedette/server/internal/disconnect"
 	"github.com/vedette-ha/vedette/server/internal/proxied"
 )
 
@@ -34,7 +35,7 @@ func (h proxyHost) Announce(message []byte) {
 type proxyConn struct{ c *session }
 
 func (p proxyConn) RunsScript() bool { return p.c == p.c.srv.scripts.run.client }
-func (p proxyConn) Close()           { p.c.close(closePeerHangup) }
+func (p proxyConn) Close()           { p.c.close(disconnect.PeerHangup) }
 
 var errProxyCluster = resp.NewError("ERR The proxy does not support Redis Cluster. Connect with a cluster client")
 
@@ -58,7 +59,7 @@ func (s *Server) cmdProxyAttach(ctx *command.Ctx) error {
 	case s.cluster != nil:
 		return errProxyCluster
 	case s.protected() && c.proxiedRemote:
-		c.closeAfter(closeNoAuth)
+		c.closeAfter(disconnect.NoAuth)
 		return frontend.ErrProtected
 	case !c.authSatisfied():
 		return resp.ErrNoAuth
@@ -88,7 +89,7 @@ func (s *Server) writeResumption(c *session, tableID resume.ID, first uint64, ge
 	}
 	c.out.Array(5)
 	c.out.Bulk(r.Table[:])
-	c.out.BulkString(s.runID)
+	c.out.BulkString(s.process.RunID)
 	c.out.Int(int64(bit.Of(s.noLoss.Replicated())))
 	c.out.Int(int64(r.Next))
 	if r.Known {
@@ -117,11 +118,11 @@ func (s *Server) writeResumption(c *session, tableID resume.ID, first uint64, ge
 }
 
 // proxyEnding returns what closing a proxy's connection for the given reason means for its session.
-func (s *Server) proxyEnding(reason closeReason) proxied.Ending {
+func (s *Server) proxyEnding(reason disconnect.Reason) proxied.Ending {
 	switch reason {
-	case closeQuit: // the proxy sends QUIT only when it has all earlier replies
+	case disconnect.Quit: // the proxy sends QUIT only when it has all earlier replies
 		return proxied.Finished
-	case closePeerHangup, closeDemoted, closeDeposed, closeUnconfirmed, closeAOFFailure, closeShutdown:
+	case disconnect.PeerHangup, disconnect.Demoted, disconnect.Deposed, disconnect.Unconfirmed, disconnect.AOFFailure, disconnect.Shutdown:
 		return proxied.Interrupted
 	}
 	// A sentinel disconnects all clients on a role change, which must not end their proxy sessions.
@@ -136,13 +137,13 @@ func (s *Server) updateProxySessions(master bool) {
 	if s.proxies.RoleChanged(master); master {
 		return
 	}
-	s.eachSession(func(c *session) {
+	s.sessions.Each(func(c *session) {
 		switch {
 		case c.resumable == nil:
 		case c == s.running:
-			c.closeAfter(closeDemoted)
+			c.closeAfter(disconnect.Demoted)
 		default:
-			c.close(closeDemoted)
+			c.close(disconnect.Demoted)
 		}
 	})
 }

@@ -2,9 +2,11 @@ package server
 
 import (
 	"github.com/vedette-ha/vedette/internal/frontend"
+	"github.com/vedette-ha/vedette/internal/frontend/tracking"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/command"
 	"github.com/vedette-ha/vedette/server/internal/admission"
+	"github.com/vedette-ha/vedette/server/internal/disconnect"
 )
 
 // pubsubHost adapts the server to pubsub.Host.
@@ -18,9 +20,9 @@ func (pubsubHost) MaySubscribe(c *session, t frontend.Topic) bool {
 }
 
 func (h pubsubHost) Push(c *session, write func(*resp.Writer)) {
-	o := h.s.pushTo(c)
+	o := c.BeginPush()
 	write(o)
-	h.s.pushed(c, o)
+	c.EndPush(o)
 }
 
 // Changed moves a session between the normal and the Pub/Sub output limits.
@@ -73,10 +75,10 @@ func (s *Server) forwardPublish(ctx *command.Ctx, sharded bool) {
 	s.cluster.Publish(ctx.Args[1], ctx.Args[2], sharded)
 }
 
-// pushTo returns the writer for a push message to c. The caller must then call pushed. If c is
+// BeginPush returns the writer for a push message to c. The caller must then call EndPush. If c is
 // executing a command, the push is buffered separately so that it cannot split the reply.
-func (s *Server) pushTo(c *session) *resp.Writer {
-	if c == s.running {
+func (c *session) BeginPush() *resp.Writer {
+	if s := c.srv; c == s.running {
 		s.pushOut = resp.Writer{Buf: c.pendingPushes, RESP3: c.out.RESP3}
 		return &s.pushOut
 	}
@@ -84,9 +86,9 @@ func (s *Server) pushTo(c *session) *resp.Writer {
 	return &c.out
 }
 
-// pushed commits the push message written to o and enforces the hard output limit.
-func (s *Server) pushed(c *session, o *resp.Writer) {
-	if c == s.running {
+// EndPush commits the push message written to o and enforces the hard output limit.
+func (c *session) EndPush(o *resp.Writer) {
+	if c == c.srv.running {
 		c.pendingPushes = o.Buf
 		return
 	}
@@ -96,16 +98,25 @@ func (s *Server) pushed(c *session, o *resp.Writer) {
 
 // deliver appends a message to a subscriber's output. Publishers never block; a slow subscriber
 // eventually hits its output limit.
-func (s *Server) deliver(c *session, m frontend.Message) {
-	if c.closeASAP != notClosing || c.closeAfterReply != notClosing {
+func (c *session) deliver(m frontend.Message) {
+	if c.closeASAP != disconnect.None || c.closeAfterReply != disconnect.None {
 		return
 	}
-	o := s.pushTo(c)
+	o := c.BeginPush()
 	m.Write(o)
-	s.pushed(c, o)
+	c.EndPush(o)
 }
 
 // notifySentinels publishes a note on the hello channel, and returns the number of receivers.
 func (s *Server) notifySentinels(note string) int {
 	return s.pubsub.Publish([]byte(frontend.HelloChannel), []byte(note))
+}
+
+// The following methods complete invalidation.Client.
+
+func (c *session) Tracking() *tracking.Mode { return &c.tracks }
+
+func (c *session) Receives() (resp3, subscribed bool) {
+	open := c.closeASAP == disconnect.None && c.closeAfterReply == disconnect.None
+	return open && c.out.RESP3, open && c.subs.Count() > 0
 }

@@ -5,6 +5,7 @@ import (
 	"github.com/vedette-ha/vedette/replication"
 	"github.com/vedette-ha/vedette/server/appendonly"
 	"github.com/vedette-ha/vedette/server/command"
+	"github.com/vedette-ha/vedette/server/internal/disconnect"
 	"github.com/vedette-ha/vedette/server/internal/held"
 	"github.com/vedette-ha/vedette/server/keyspace"
 )
@@ -62,7 +63,7 @@ func (c *session) isKeyRead(cmd *command.Command) bool {
 	case cmd.Has(command.ReadOnly):
 		return cmd.Added == nil && cmd.HasKeys()
 	case cmd.Name == "EXEC": // unless it may abort
-		return c.multi != nil && !c.multi.dirty && !c.watchDirty && len(c.watches) == 0
+		return c.multi != nil && !c.multi.dirty && !c.watches.Failed() && c.watches.Len() == 0
 	}
 	return cmd.Name == "MULTI" || isConnectionSetup(cmd)
 }
@@ -149,7 +150,7 @@ func (s *Server) flushBeforeFsync() {
 	for i := 0; i < len(s.pendingOut); i++ { // closing a session can queue output for others
 		c := s.pendingOut[i]
 		s.pendingOut[i] = nil
-		if _, isKeyRead := s.keyReadsAwait(c); c.closeASAP == notClosing && (isKeyRead || c == s.master) {
+		if _, isKeyRead := s.keyReadsAwait(c); c.closeASAP == disconnect.None && (isKeyRead || c == s.master) {
 			s.flushOrHold(c)
 		} else {
 			s.pendingOut[n], n = c, n+1

@@ -12,6 +12,7 @@ import (
 	"github.com/vedette-ha/vedette/replication"
 	"github.com/vedette-ha/vedette/server/internal/admission"
 	"github.com/vedette-ha/vedette/server/internal/compat"
+	"github.com/vedette-ha/vedette/server/internal/disconnect"
 	"github.com/vedette-ha/vedette/server/internal/replicator"
 	"github.com/vedette-ha/vedette/server/loader"
 )
@@ -35,7 +36,7 @@ func (s *Server) initReplication() {
 		Wake:     func() { s.replicator.Wake() },
 		PID:      os.Getpid(),
 		Version:  replicaVersion,
-		Dial:     s.dialMaster,
+		Dial:     s.transport.DialReplication,
 		Verify:   func(ctx context.Context, path string) error { return loader.Verify(ctx, path, databases) },
 		Precheck: func(ctx context.Context, r io.Reader) error { return loader.Precheck(ctx, r, databases) },
 		Rescue:   s.snap.Rescue,
@@ -58,7 +59,7 @@ func (h compatHost) Proven()                                      { h.s.acks.Ser
 func (h compatHost) ForLog(err error) error                       { return h.s.forLog(err) }
 
 func (h compatHost) Dial(ctx context.Context, network, addr string) (net.Conn, error) {
-	return h.s.dialMaster(ctx, network, addr)
+	return h.s.transport.DialReplication(ctx, network, addr)
 }
 
 // countsForWait reports whether a replica's ACKs can be trusted.
@@ -85,15 +86,15 @@ func (h replicatorHost) RoleChanged(master bool) {
 	if s.onRoleChange != nil {
 		s.onRoleChange(!master)
 	}
-	_ = s.applyOOMScore() // applyOOMScore logs the error
-	s.invalidateAll()     // connected clients must drop their client-side caches
+	_ = s.applyOOMScore()     // applyOOMScore logs the error
+	s.tracker.InvalidateAll() // connected clients must drop their client-side caches
 	s.updateDemotion(master)
 	s.updateProxySessions(master)
 	if !master {
 		s.link.InheritDB()
 		s.failWaits()
 	} else {
-		s.localExpires = nil // a master's expire cycle covers these keys
+		s.expiry.ForgetLocal() // a master's expire cycle covers these keys
 		s.link.ResumeAOF()
 	}
 }
@@ -120,7 +121,7 @@ func (s *Server) replicationClosed(c *session) {
 	if c == s.master {
 		s.forgetMaster()
 		// On the master link, only a protocol error sets closeAfterReply.
-		s.repl.MasterLost(c.closeAfterReply != notClosing, s.loop.Now())
+		s.repl.MasterLost(c.closeAfterReply != disconnect.None, s.loop.Now())
 	}
 }
 
@@ -128,7 +129,7 @@ func (s *Server) replicationClosed(c *session) {
 func (h replicatorHost) CloseReplica(r *replication.Replica) {
 	c := r.Owner.(*session)
 	c.replica = nil
-	c.close(closeReplication)
+	c.close(disconnect.Replication)
 }
 
 // wakeReplicas schedules a flush of all replicas and observers at the end of this event-loop iteration.
@@ -168,9 +169,9 @@ func (c *session) flushStream() bool {
 		c.replica.Advance(n)
 		done += n
 		c.netOut += uint64(n)
-		c.srv.stats.netReplOut += uint64(n)
+		c.srv.stats.NetReplOut += uint64(n)
 		if err != nil && !errors.Is(err, netpoll.ErrAgain) {
-			c.close(closePeerHangup)
+			c.close(disconnect.PeerHangup)
 			return false
 		}
 		if err != nil {

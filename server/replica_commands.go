@@ -44,7 +44,7 @@ func (s *Server) cmdSync(ctx *command.Ctx) error {
 		return err
 	}
 	r, err := s.repl.Sync(replication.Caller{
-		Owner: c, Addr: c.addr(), Info: string(c.describe(nil)), Pending: c.pendingBytes() > 0,
+		Owner: c, Addr: c.Addr(), Info: c.srv.sessions.Describe(c), Pending: c.pendingBytes() > 0,
 	}, c.peer, args, s.loop.Now())
 	if err != nil {
 		s.replicator.Apply()
@@ -67,7 +67,7 @@ func (c *session) listeningAddr() string {
 	own := c.peer
 	// Ignore REPLCONF ip-address, which would let a client make this server connect to any host.
 	own.IP = ""
-	return own.Addr(c.addr())
+	return own.Addr(c.Addr())
 }
 
 // REPLCONF option value [option value ...]
@@ -84,7 +84,7 @@ func (s *Server) cmdReplconf(ctx *command.Ctx) error {
 		s.link.ScheduleAck() // deferred so that the ACK offset includes this command
 		return nil
 	}
-	if handled, err := s.replicator.Handshake(ctx, &c.peer, c.addr, s.loads.Active()); handled {
+	if handled, err := s.replicator.Handshake(ctx, &c.peer, c.Addr, s.loads.Active()); handled {
 		return err
 	}
 	ok, err := s.repl.Replconf(c.replica, &c.peer, ctx.Args[1:], s.loop.Now())
@@ -102,7 +102,7 @@ func (s *Server) cmdReplconf(ctx *command.Ctx) error {
 // REPLICAOF host port | NO ONE | GUARD replid|HOLD|OFF
 func (s *Server) cmdReplicaof(ctx *command.Ctx) error {
 	c := sessionOf(ctx)
-	err := s.replicator.ReplicaOf(ctx, c.class == classReplica, string(c.describe(nil)))
+	err := s.replicator.ReplicaOf(ctx, c.class == classReplica, c.srv.sessions.Describe(c))
 	if err == nil {
 		s.shutdown.MasterChanged()
 	}

@@ -7,20 +7,21 @@ import (
 
 	"github.com/vedette-ha/vedette/replication"
 	"github.com/vedette-ha/vedette/server/command"
+	"github.com/vedette-ha/vedette/server/internal/disconnect"
 )
 
 // linkHost adapts the server to masterlink.Host.
 type linkHost struct{ s *Server }
 
 func (h linkHost) Stopping() bool         { return h.s.shutdown.Stopping() }
-func (h linkHost) UsesTLS() bool          { return h.s.secureLinks.Load() }
+func (h linkHost) UsesTLS() bool          { return h.s.transport.SecuresReplication() }
 func (h linkHost) ApplyActions()          { h.s.replicator.Apply() }
 func (h linkHost) PostponeRewrite()       { h.s.snap.PostponeRewrite() }
 func (h linkHost) Changes() int           { return h.s.snap.Changes }
 func (h linkHost) ForLog(err error) error { return h.s.forLog(err) }
 
 func (h linkHost) Dial(ctx context.Context, network, addr string) (net.Conn, error) {
-	return h.s.dialMaster(ctx, network, addr)
+	return h.s.transport.DialReplication(ctx, network, addr)
 }
 
 func (h linkHost) Load(path string, full *replication.FullSync, done func(error)) {
@@ -57,7 +58,7 @@ func (h replicatorHost) CloseMaster() {
 	s := h.s
 	if c := s.master; c != nil {
 		s.forgetMaster()
-		c.close(closeReplication)
+		c.close(disconnect.Replication)
 	}
 }
 
@@ -104,7 +105,7 @@ func (c *session) streamed(p []byte, isCommand bool) {
 // recordSkipped records a failed command if it came from the master.
 func (c *session) recordSkipped(cmd *command.Command, args [][]byte, err error) {
 	if s := c.srv; c.class == classMaster {
-		s.stats.unexpectedErrors++
+		s.stats.UnexpectedErrors++
 		s.replicator.NoteDivergence()
 		s.link.Skip(cmd, args, err)
 	}
@@ -117,7 +118,7 @@ func (s *Server) haltsStream(cmd *command.Command, args [][]byte, err error) boo
 	if cause == "" {
 		return false
 	}
-	s.stats.unexpectedErrors++
+	s.stats.UnexpectedErrors++
 	s.replicator.NoteDivergence()
 	s.link.Halt(cause)
 	return true

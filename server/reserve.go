@@ -3,6 +3,7 @@ package server
 import (
 	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/server/command"
+	"github.com/vedette-ha/vedette/server/internal/disconnect"
 )
 
 // This file applies [frontend.Reserve], the connections beyond maxclients, to sessions.
@@ -19,7 +20,7 @@ func (s *Server) fillFreeSlots() {
 			return
 		}
 		if standing, _ := s.reserve.Standing(c); standing == frontend.Unidentified {
-			s.stats.connections++
+			s.stats.Connections++
 		}
 		s.reserve.Remove(c)
 		c.reserved = false
@@ -71,7 +72,7 @@ func (s *Server) evictFromReserve(c *session) {
 	if !c.closed {
 		c.flush() // its replies depend on no write
 	}
-	c.close(closeMaxClients)
+	c.close(disconnect.MaxClients)
 }
 
 // refusesCommand is called before each command of a session in the reserve. If the command shows an ordinary
@@ -125,10 +126,10 @@ func (c *session) setStanding(standing frontend.Standing) {
 	s.reserve.Update(c, standing, s.loop.TurnMono)
 	switch {
 	case standing == frontend.Refused:
-		s.stats.rejectedConns++
-		s.signals.ConnectionFrom(c.addr(), "", frontend.ErrTooMany)
-		c.closeAfter(closeMaxClients)
+		s.stats.RejectedConns++
+		s.signals.ConnectionFrom(c.Addr(), "", frontend.ErrTooMany)
+		c.closeAfter(disconnect.MaxClients)
 	case was == frontend.Unidentified && standing > was:
-		s.stats.connections++
+		s.stats.Connections++
 	}
 }

@@ -47,7 +47,7 @@ func (h restoreHost) FailQueries(err error) {
 
 func (h restoreHost) DatasetMemory() int64 {
 	s := h.s
-	return s.usedMemory() - s.buffers.total() - s.repl.Stream().Memory() - s.proxies.TableMemory()
+	return s.usedMemory() - s.buffers.Total() - s.repl.Stream().Memory() - s.proxies.TableMemory()
 }
 
 func (h restoreHost) Slots() *slot.Set {
@@ -81,8 +81,6 @@ func (p *player) Define(commands [][]byte, keepModules bool) {
 type uploader struct{ *session }
 
 func (c uploader) Out() *resp.Writer { return &c.out }
-func (c uploader) Addr() string      { return c.addr() }
-func (c uploader) Identity() string  { return c.identity() }
 func (c uploader) Blocked() bool     { return c.isBlocked() }
 func (c uploader) PauseRead(on bool) { c.pauseRead(on) }
 

@@ -7,6 +7,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/internal/netpoll"
 	"github.com/vedette-ha/vedette/internal/ordered"
+	"github.com/vedette-ha/vedette/server/internal/disconnect"
 	"github.com/vedette-ha/vedette/server/keyspace"
 )
 
@@ -64,7 +65,7 @@ func (s *Server) handleAll(evs []netpoll.Event) {
 		case s.loop.Stopped:
 			return // do not acknowledge commands after the final save
 		case c != nil && ev.Readable && c.wasResetWhilePostponed():
-			c.close(closePeerHangup)
+			c.close(disconnect.PeerHangup)
 		case c == nil || c.control || !c.turn.queued && c.isConnecting():
 			s.handle(ev)
 		default:

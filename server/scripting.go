@@ -123,7 +123,6 @@ func (s *Server) borrowCaller(client *session) {
 	c := s.scripts.caller
 	if c == nil {
 		c = s.newSession()
-		s.lastSessionID-- // internal sessions do not consume a client ID
 		c.ctx.InScript = true
 		s.scripts.caller = c
 	}
@@ -284,4 +283,12 @@ func (h scriptHost) Log(level int, text string) {
 	default:
 		h.signals.Unrecorded(&h.log).Warn().Msg(text)
 	}
+}
+
+// client returns c or, if c runs the commands of a script, the session that has called that script.
+func (c *session) client() *session {
+	if x := &c.srv.scripts; c == x.caller {
+		return x.run.client
+	}
+	return c
 }

@@ -3,7 +3,6 @@ package server
 import (
 	"context"
 	"net"
-	"os"
 	"sync/atomic"
 	"time"
 
@@ -16,10 +15,8 @@ import (
 	"github.com/vedette-ha/vedette/internal/info"
 	"github.com/vedette-ha/vedette/internal/lineage"
 	"github.com/vedette-ha/vedette/internal/netpoll"
-	"github.com/vedette-ha/vedette/internal/ordered"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/internal/signals"
-	"github.com/vedette-ha/vedette/internal/tlsconfig"
 	"github.com/vedette-ha/vedette/internal/web"
 	"github.com/vedette-ha/vedette/replication"
 	"github.com/vedette-ha/vedette/server/appendonly"
@@ -28,11 +25,17 @@ import (
 	"github.com/vedette-ha/vedette/server/extensions"
 	"github.com/vedette-ha/vedette/server/indexes"
 	"github.com/vedette-ha/vedette/server/internal/blocking"
+	"github.com/vedette-ha/vedette/server/internal/changelog"
+	"github.com/vedette-ha/vedette/server/internal/clients"
 	"github.com/vedette-ha/vedette/server/internal/compat"
 	"github.com/vedette-ha/vedette/server/internal/datadir"
+	"github.com/vedette-ha/vedette/server/internal/disconnect"
+	"github.com/vedette-ha/vedette/server/internal/eviction"
+	"github.com/vedette-ha/vedette/server/internal/expiry"
 	"github.com/vedette-ha/vedette/server/internal/fanout"
 	"github.com/vedette-ha/vedette/server/internal/gate"
 	"github.com/vedette-ha/vedette/server/internal/hotkeys"
+	"github.com/vedette-ha/vedette/server/internal/invalidation"
 	"github.com/vedette-ha/vedette/server/internal/loading"
 	"github.com/vedette-ha/vedette/server/internal/masterlink"
 	"github.com/vedette-ha/vedette/server/internal/noloss"
@@ -40,10 +43,14 @@ import (
 	"github.com/vedette-ha/vedette/server/internal/proxied"
 	"github.com/vedette-ha/vedette/server/internal/pubsub"
 	"github.com/vedette-ha/vedette/server/internal/replicator"
+	"github.com/vedette-ha/vedette/server/internal/report"
 	"github.com/vedette-ha/vedette/server/internal/restore"
 	"github.com/vedette-ha/vedette/server/internal/shutdown"
 	"github.com/vedette-ha/vedette/server/internal/snapshot"
 	"github.com/vedette-ha/vedette/server/internal/startup"
+	"github.com/vedette-ha/vedette/server/internal/stats"
+	"github.com/vedette-ha/vedette/server/internal/transport"
+	"github.com/vedette-ha/vedette/server/internal/watch"
 	"github.com/vedette-ha/vedette/server/keyspace"
 	"github.com/vedette-ha/vedette/server/keyspace/stream"
 	"github.com/vedette-ha/vedette/server/loop"
@@ -103,23 +110,11 @@ type Server struct {
 	cfg          *config.Config
 	log          zerolog.Logger
 	signals      *signals.Recorder
-	build        string
+	process      *report.Process
 	ready        func()
 	onRoleChange func(replica bool)
 	onIteration  func()
-	runID        string
-	os           string // uname, for INFO
-	exe          string // executable path, for INFO
-	dial         func(ctx context.Context, network, addr string) (net.Conn, error)
-	// dialFromSource is like dial, but binds to bind-source-addr.
-	dialFromSource func(ctx context.Context, network, addr string) (net.Conn, error)
-
-	// TLS: see tls.go.
-	identity          atomic.Pointer[tlsconfig.Identity] // nil if TLS is not in use
-	secureLinks       atomic.Bool                        // tls-replication
-	secureBus         atomic.Bool                        // tls-cluster
-	refreshingSecrets atomic.Bool                        // refreshSecrets is running
-	source            *sourceDialer
+	transport    *transport.Transport
 
 	// Event loop and background work.
 	loop         loop.Loop
@@ -129,9 +124,7 @@ type Server struct {
 	sleeper      pace.Rest
 	threadScaler pace.Threads
 	threads      int // number of I/O threads
-	cronCursor   int // where sessionsCron resumes
-
-	heartbeats heartbeats
+	heartbeats   heartbeats
 
 	disk *datadir.Watch
 
@@ -146,50 +139,47 @@ type Server struct {
 	shutdown *shutdown.Sequence
 
 	// Clients.
-	listeners       *frontend.Listeners
-	customListeners []net.Listener // Options.Listeners
-	customBus       []net.Listener
-	http            *web.Port
-	sessions        ordered.Map[uint64, *session] // by id
-	lastSessionID   uint64
-	sched           scheduler
-	reserve         frontend.Reserve[*session]
-	throttle        throttle
-	pendingOut      []*session
-	held            heldReplies
-	changes         keyChanges
-	resumed         []*session
-	yielded         []*session
-	halfClosed      sessionSet // closed once their output is sent, oldest first
-	closeQueue      []*session // closed at the end of the iteration
-	monitors        []*session
-	pubsub          *pubsub.Broker[*session]
-	users           *acl.Users
-	authThrottle    acl.AuthThrottle
-	passwords       passwords.Watcher
-	unauthenticated frontend.UnauthQueue[*session]
-	caches          trackingState
-	paused          *pauses.Set
-	postponed       postponed
-	demotion        demotion
-	blockedCount    int
-	sliced          []*slicedWork // time-sliced work of blocked clients
-	keyWaits        *blocking.Keys
-	acks            *blocking.Acks
-	watched         []watchers
-	buffers         buffers
-	httpWarnedAt    time.Duration // last warning about an HTTP request, as server uptime
+	listeners         *frontend.Listeners
+	customListeners   []net.Listener // Options.Listeners
+	customBus         []net.Listener
+	http              *web.Port
+	sessions          *clients.Registry[*session]
+	sched             scheduler
+	reserve           frontend.Reserve[*session]
+	throttle          throttle
+	pendingOut        []*session
+	held              heldReplies
+	changes           keyChanges
+	resumed           []*session
+	yielded           []*session
+	halfClosed        sessionSet // closed once their output is sent, oldest first
+	closeQueue        []*session // closed at the end of the iteration
+	monitors          []*session
+	pubsub            *pubsub.Broker[*session]
+	users             *acl.Users
+	authThrottle      acl.AuthThrottle
+	passwords         passwords.Watcher
+	refreshingSecrets atomic.Bool // refreshSecrets is running
+	unauthenticated   frontend.UnauthQueue[*session]
+	tracker           *invalidation.Tracker[*session]
+	paused            *pauses.Set
+	postponed         postponed
+	demotion          demotion
+	blockedCount      int
+	sliced            []*slicedWork // time-sliced work of blocked clients
+	keyWaits          *blocking.Keys
+	acks              *blocking.Acks
+	watches           *watch.Table
+	buffers           clients.Memory[*session]
+	httpWarnedAt      time.Duration // last warning about an HTTP request, as server uptime
 
 	// Commands.
-	table        *command.Table
-	running      *session // session of the current command
-	scripts      scripting
-	code         *extensions.Set
-	effects      effects
-	lookups      command.Lookups
-	activeExpire bool // DEBUG SET-ACTIVE-EXPIRE
-	listLarge    int  // DEBUG QUICKLIST-PACKED-THRESHOLD
-	debug        debugFlags
+	table   *command.Table
+	running *session // session of the current command
+	scripts scripting
+	code    *extensions.Set
+	effects effects
+	debug   debugFlags
 
 	// Derived from the configuration: see applyConfig.
 	opt          command.Options
@@ -209,38 +199,36 @@ type Server struct {
 	scratch      []byte // Ctx.Scratch of the current command
 	spareOut     replies.Spares
 	pushOut      resp.Writer
-	recent       recentBuffers
 	aclKeys      []acl.Key // scratch for ACL checks
 
 	// Dataset, persistence and replication.
-	space        *keyspace.Space
-	localExpires localExpires
-	evicting     evicting
-	loads        *loading.Runner
-	snap         snapshot.Manager
-	aof          *appendonly.File
-	missing      *missing.Notes
-	restores     *restore.Manager
-	replaying    bool // an AOF command is being replayed
-	migrate      *migrate.Sender
-	repl         *replication.Node
-	replicator   *replicator.Driver
-	compat       *compat.Checker
-	link         *masterlink.Link
-	master       *session // the connection to the master; nil if disconnected
-	gate         *gate.Gate
-	noLoss       *noloss.Mode
-	proxies      *proxied.Sessions
-	node         *node.Node // provides the CLUSTER commands, even outside cluster mode
-	cluster      *node.Node // same as node in cluster mode, otherwise nil
-	indexes      *indexes.Set
+	space      *keyspace.Space
+	expiry     *expiry.Cycle
+	evictor    *eviction.Evictor
+	loads      *loading.Runner
+	snap       snapshot.Manager
+	aof        *appendonly.File
+	missing    *missing.Notes
+	restores   *restore.Manager
+	replaying  bool // an AOF command is being replayed
+	migrate    *migrate.Sender
+	repl       *replication.Node
+	replicator *replicator.Driver
+	compat     *compat.Checker
+	link       *masterlink.Link
+	master     *session // the connection to the master; nil if disconnected
+	gate       *gate.Gate
+	noLoss     *noloss.Mode
+	proxies    *proxied.Sessions
+	node       *node.Node // provides the CLUSTER commands, even outside cluster mode
+	cluster    *node.Node // same as node in cluster mode, otherwise nil
+	indexes    *indexes.Set
 
 	// Statistics and process memory management.
-	stats     stats
+	stats     stats.Counters
 	requests  requestTimer
-	changeLog changeLog
+	changeLog *changelog.Log
 	hotkeys   hotkeys.Tracker
-	flushLog  flushLog
 	slowlog   *slow.Log
 	latency   *slow.Monitor
 	collector *process.Collector
@@ -249,11 +237,6 @@ type Server struct {
 
 // New creates a server. Call [Server.Run] to start it.
 func New(o Options) (*Server, error) {
-	source := new(sourceDialer)
-	dialsMaster := o.Dial
-	if o.Dial == nil {
-		o.Dial, dialsMaster = new(net.Dialer).DialContext, source.DialContext
-	}
 	if o.Turn == nil {
 		o.Turn = func() {}
 	}
@@ -261,27 +244,24 @@ func New(o Options) (*Server, error) {
 		o.Wall = func(t time.Time) time.Time { return t }
 	}
 	s := &Server{
-		source: source, dialFromSource: dialsMaster,
-		cfg: o.Config, log: o.Log, build: o.Build, dial: o.Dial, ready: o.Ready, onRoleChange: o.RoleChanged,
+		cfg: o.Config, log: o.Log, ready: o.Ready, onRoleChange: o.RoleChanged,
 		onIteration:     o.Turn,
 		customListeners: o.Listeners, customBus: o.Bus,
 		accepted: make(chan net.Conn, loop.InboxSize),
 		rbuf:     make([]byte, readSize),
 		ahead:    make([]byte, 2*readSize),
-		runID:    string(replication.NewReplID()),
-		os:       systemName(),
 	}
 	s.log, s.signals = signals.Attach(o.Log)
-	s.exe, _ = os.Executable()
+	s.process = report.NewProcess(s.cfg, &s.loop, string(replication.NewReplID()), o.Build)
+	s.transport = transport.New(s.cfg, &s.log, o.Dial)
 	s.loop.Init(o.Wall)
 	s.listeners = frontend.NewListeners(&s.log)
-	s.listeners.TLSHandshake, s.listeners.OnAccept = s.tlsHandshake, s.enqueueAccepted
+	s.listeners.TLSHandshake, s.listeners.OnAccept = s.transport.Handshake, s.enqueueAccepted
 	if o.Trace != nil {
 		s.onIteration = func() { o.Trace(string(s.info([][]byte{[]byte("replication")}))); o.Turn() }
 	}
 	s.collector = process.NewCollector(o.Virtual, s.loop.Go)
 	s.unauthenticated = newUnauthenticated()
-	s.watched = make([]watchers, s.cfg.Databases)
 	s.initComponents(&o)
 	s.table = command.NewTable(s.recordRemovals(s.refuseStaleReads(s.families()))...)
 	s.enableFanout()
@@ -289,11 +269,10 @@ func New(o Options) (*Server, error) {
 	s.workerSem = newWorkerSemaphore()
 	s.aof.OnGroupCommit(s.flushReplicas)
 	if s.aof.OnBlocked(s.blockedOnDisk); !o.Virtual {
-		s.stats.stalls.CPUTime = cpuTime
+		s.stats.Stalls.CPUTime = stats.CPUTime
 	}
 	s.applyConfig()
 	s.registerHooks()
-	s.http = s.httpPort()
 	prepared, err := startup.Prepare(s.cfg, s.table.Rename)
 	if err != nil {
 		return nil, startup.AsRedisError(err, &s.log)
@@ -301,8 +280,7 @@ func New(o Options) (*Server, error) {
 	s.initUsers(prepared.Users)
 	s.initHeartbeats()
 	s.cfg.WatchPasswords(&s.passwords)
-	s.useIdentity(prepared.Identity)
-	s.activeExpire = true
+	s.transport.Use(prepared.Identity)
 	s.debug.replyPeakPeriod = replies.PeakPeriod
 	s.startIteration()
 	if s.cfg.ClusterEnabled {
@@ -311,6 +289,7 @@ func New(o Options) (*Server, error) {
 			return nil, err
 		}
 	}
+	s.http = s.httpPort()
 	if o.Virtual {
 		s.loop.Poller = netpoll.NewChannelPoller()
 	} else if s.loop.Poller, err = netpoll.NewPoller(); err != nil {
@@ -321,8 +300,11 @@ func New(o Options) (*Server, error) {
 
 // initComponents creates the keyspace and the components, each after those that it uses.
 func (s *Server) initComponents(o *Options) {
+	s.sessions = clients.New[*session](s.cfg, &s.loop)
+	s.tracker = invalidation.New(s.cfg, &s.sessions.Map)
+	s.changeLog = changelog.New(s.cfg, &s.log, &s.loop)
 	s.paused = pauses.New(&s.loop, s.pauseEnded)
-	s.pubsub = pubsub.New(pubsubHost{s}, s.deliver)
+	s.pubsub = pubsub.New(pubsubHost{s}, (*session).deliver)
 	s.proxies = proxied.New(proxyHost{s}, s.cfg, &s.loop)
 	s.space = keyspace.New(s.keyspaceOptions())
 	s.loads = loading.New(loadHost{s}, &s.log, &s.loop, s.space)
@@ -330,6 +312,9 @@ func (s *Server) initComponents(o *Options) {
 	s.acks = blocking.NewAcks(ackHost{s}, s.cfg)
 	s.slowlog, s.latency = slow.NewLog(s.cfg), slow.NewMonitor(s.cfg, func() *command.Table { return s.table })
 	s.indexes = indexes.New(indexHost{s}, s.space, s.cfg, &s.log)
+	s.watches = watch.NewTable(s.space)
+	s.expiry = expiry.New(deletionHost{s}, s.cfg, &s.loop, s.space, &s.stats)
+	s.evictor = eviction.New(deletionHost{s}, s.cfg, &s.loop, s.space, s.indexes, &s.stats)
 	s.code, s.scripts.customValues.Host = extensions.New(scriptHost{s}, s.cfg, &s.log, &s.loop), scriptHost{s}
 	s.initReplication()
 	s.node = node.New(nodeHost{s}, s.cfg, &s.log, &s.loop, s.space, s.repl)
@@ -453,7 +438,7 @@ func (s *Server) cleanup() {
 	s.loop.End()
 	s.listeners.Close()
 	s.http.Close()
-	s.eachSession(func(c *session) { c.close(closeShutdown) })
+	s.sessions.Each(func(c *session) { c.close(disconnect.Shutdown) })
 	s.loop.Wait()
 	s.heartbeats.publisher.Wait()
 	s.aof.Close()

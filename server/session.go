@@ -10,6 +10,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/internal/frontend/tracking"
 	"github.com/vedette-ha/vedette/internal/netpoll"
+	"github.com/vedette-ha/vedette/internal/ordered"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/internal/rope"
 	"github.com/vedette-ha/vedette/internal/symptoms"
@@ -17,9 +18,12 @@ import (
 	"github.com/vedette-ha/vedette/replication"
 	"github.com/vedette-ha/vedette/server/appendonly"
 	"github.com/vedette-ha/vedette/server/command"
+	"github.com/vedette-ha/vedette/server/internal/clients"
 	"github.com/vedette-ha/vedette/server/internal/compat"
+	"github.com/vedette-ha/vedette/server/internal/disconnect"
 	"github.com/vedette-ha/vedette/server/internal/held"
 	"github.com/vedette-ha/vedette/server/internal/proxied"
+	"github.com/vedette-ha/vedette/server/internal/watch"
 	"github.com/vedette-ha/vedette/server/node"
 	"github.com/vedette-ha/vedette/server/replies"
 )
@@ -91,8 +95,8 @@ type session struct {
 	reserved         bool // in Server.reserve
 
 	// Close state.
-	closeAfterReply closeReason // if set, close once the output is sent
-	closeASAP       closeReason // if set, close at the end of the iteration and discard the output
+	closeAfterReply disconnect.Reason // if set, close once the output is sent
+	closeASAP       disconnect.Reason // if set, close at the end of the iteration and discard the output
 	closed          bool
 
 	// Transactions, subscriptions and blocking.
@@ -100,10 +104,8 @@ type session struct {
 	inExec           bool // EXEC is running the queued commands
 	execReplied      bool // EXEC already applied CLIENT REPLY to each reply
 	execAccessedKeys bool // the reply to the last EXEC depends on keys
-	watches          []*watchedKey
-	watchDirty       bool // a watched key changed, so the next EXEC fails
+	watches          watch.Client
 	subs             frontend.Subscriptions
-	watchedBytes     int // total length of the watched keys
 	tracks           tracking.Mode
 	blocked          *blocked
 	retrying         *blocked // set while a blocked command is re-executed
@@ -132,13 +134,10 @@ type session struct {
 	netIn, netOut       uint64
 	calls               uint64
 	tcp                 symptoms.Conn
-	readAt              time.Duration // time of the last read, as server uptime
-	arrivedAt           time.Duration // estimated arrival of the input that is being executed, likewise
-	softSince           int64         // when the soft output limit was exceeded, Unix ms; 0 if below
-	counted             int           // bytes charged to Server.buffers
-	countedAs           *int64
-	countedEvictable    bool
-	bucket              *sessionSet // client eviction bucket in Server.buffers
+	readAt              time.Duration  // time of the last read, as server uptime
+	arrivedAt           time.Duration  // estimated arrival of the input that is being executed, likewise
+	softSince           int64          // when the soft output limit was exceeded, Unix ms; 0 if below
+	charge              clients.Charge // in Server.buffers
 }
 
 // connect creates a session for nc, or rejects the connection.
@@ -177,7 +176,7 @@ func (s *Server) admitConn(local bool) (reserved bool, err error) {
 	default:
 		return full, nil
 	}
-	s.stats.rejectedConns++
+	s.stats.RejectedConns++
 	return false, err
 }
 
@@ -190,41 +189,31 @@ func (s *Server) start(c *session, conn netpoll.Conn, reserved bool, names tlsco
 	if reserved {
 		s.enterReserve(c)
 	} else {
-		s.stats.connections++
+		s.stats.Connections++
 		s.trackUnauthenticated(c)
 	}
 	if e := s.log.Debug(); e.Enabled() {
-		e.Msgf("Accepted %s", c.addr())
+		e.Msgf("Accepted %s", c.Addr())
 	}
 }
 
 // newSession returns an unregistered session with no connection.
 func (s *Server) newSession() *session {
-	s.lastSessionID++
-	c := &session{srv: s, id: s.lastSessionID, created: s.loop.TurnWall, lastActive: s.loop.TurnWall,
+	c := &session{srv: s, id: s.sessions.NextID(), created: s.loop.TurnWall, lastActive: s.loop.TurnWall,
 		fit: replies.NewFit()}
-	c.ctx = command.Ctx{Out: &c.out, Lookups: &s.lookups, Space: s.space, DB: s.space.DB(0), Host: s, Opt: &s.opt, Streams: &s.streams, LZF: &s.lzf, Dumps: &s.dumps, Session: c}
+	c.ctx = command.Ctx{Out: &c.out, Lookups: &s.stats.Lookups, Space: s.space, DB: s.space.DB(0), Host: s, Opt: &s.opt, Streams: &s.streams, LZF: &s.lzf, Dumps: &s.dumps, Session: c}
 	c.out.Room, c.hold.Client = c, c
 	c.resetAuth()
 	return c
 }
 
 func (s *Server) addSession(c *session) {
-	s.sessions.Set(c.id, c)
+	c.id = s.sessions.Add(c)
 	c.account()
 }
 
-// eachSession calls fn for every open session, oldest first.
-func (s *Server) eachSession(fn func(*session)) {
-	for _, c := range s.sessions.All() {
-		if !c.closed {
-			fn(c)
-		}
-	}
-}
-
-// addr returns the peer address as shown by CLIENT LIST.
-func (c *session) addr() string {
+// Addr returns the peer address as shown by CLIENT LIST.
+func (c *session) Addr() string {
 	if c == c.srv.scripts.caller {
 		return "?:0"
 	}
@@ -237,9 +226,9 @@ func (c *session) addr() string {
 	return c.conn.RemoteAddr()
 }
 
-// identity describes the client for log messages about its actions.
-func (c *session) identity() string {
-	return fmt.Sprintf("id=%d addr=%s name=%s user=%s", c.id, c.addr(), c.attrs.Name, c.user.Name())
+// Identity describes the client for log messages about its actions.
+func (c *session) Identity() string {
+	return fmt.Sprintf("id=%d addr=%s name=%s user=%s", c.id, c.Addr(), c.attrs.Name, c.user.Name())
 }
 
 // readBuffer returns the buffer for the next read. If the session has no pending input, that is the
@@ -359,7 +348,7 @@ func (c *session) execute(buf []byte) (used int) {
 		c.srv.cmdMono = c.srv.loop.Mono()
 	}
 	prefetched := 0 // number of upcoming commands whose keys are prefetched
-	for !c.closed && c.closeAfterReply == notClosing && c.closeASAP == notClosing && !c.isBlocked() && !c.yielded && !c.srv.loop.Stopped {
+	for !c.closed && c.closeAfterReply == disconnect.None && c.closeASAP == disconnect.None && !c.isBlocked() && !c.yielded && !c.srv.loop.Stopped {
 		if c.srv.sliceOver() && used < len(buf) && c.preempts() {
 			return used
 		}
@@ -410,10 +399,10 @@ func (c *session) protocolError(err error) {
 		if !c.wantsNoReply() {
 			c.out.Error("ERR " + pe.Error())
 		}
-		c.srv.stats.errorReply("ERR")
+		c.srv.stats.ErrorReply("ERR")
 		c.srv.signals.Protocol(c.example(), pe)
 	}
-	c.closeAfter(closeProtocolError)
+	c.closeAfter(disconnect.ProtocolError)
 	c.in, c.fetched = nil, 0
 	c.queueOutput()
 }
@@ -423,12 +412,14 @@ func (c *session) protocolError(err error) {
 func (c *session) queryLimitOK() bool {
 	trusted := c.masterLink != nil && !c.isBlocked() // the master link is exempt unless it is blocked
 	if limit := c.srv.cfg.ClientQueryBufferLimit; limit > 0 && int64(len(c.in)+c.parser.Held()) > limit && !trusted {
-		c.close(closeQueryLimit)
+		c.close(disconnect.QueryLimit)
 		return false
 	}
 	if c.exceedsUnauthLimit(len(c.in)) {
-		c.close(closeQueryLimit)
+		c.close(disconnect.QueryLimit)
 		return false
 	}
 	return true
 }
+
+type sessionSet = ordered.Map[*session, struct{}]

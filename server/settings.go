@@ -3,9 +3,6 @@ package server
 import (
 	"errors"
 	"fmt"
-	"runtime"
-
-	"golang.org/x/sys/unix"
 
 	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/internal/resp"
@@ -41,26 +38,6 @@ func (s *Server) keyspaceOptions() keyspace.Options {
 	}
 }
 
-// onExpire is called just before the keyspace deletes an expired key.
-func (s *Server) onExpire(db int, key []byte) {
-	s.stats.expired++
-	changes, wrote := s.effects.changes, s.effects.wrote
-	s.propagate(toAll, db, s.expireCommand(), key)
-	// Do not count the expiry as a data change, because any server would delete this key.
-	s.effects.changes, s.effects.wrote = changes, wrote
-	s.touchExpired(db, key)
-	s.Notify(command.Expired, "expired", key, db)
-	s.flushEffects() // no-op while a command is running
-}
-
-// expireCommand returns the name of the command propagated for an expired key.
-func (s *Server) expireCommand() []byte {
-	if s.cfg.LazyFreeExpire {
-		return []byte("UNLINK")
-	}
-	return []byte("DEL")
-}
-
 // applyConfig recomputes all state derived from the configuration. It must be cheap, because every
 // CONFIG SET calls it.
 func (s *Server) applyConfig() {
@@ -92,7 +69,7 @@ func (s *Server) applyConfig() {
 		ValkeyFieldTTLs:   c.ValkeyFieldTTLs,
 		HLLSparseMaxBytes: int(c.HLLSparseMaxBytes),
 		Defaults:          c.Defaults,
-		ListLarge:         s.listLarge,
+		ListLarge:         s.debug.listLarge,
 		Limits:            s.valueLimits(),
 	}
 	if c.MaxMemory > 0 {
@@ -100,7 +77,7 @@ func (s *Server) applyConfig() {
 	}
 	s.space.SetAccess(keyspace.Access{Frequency: c.MaxMemoryPolicy.LFU(),
 		LogFactor: c.LFULogFactor, DecayMinutes: c.LFUDecayTime})
-	s.source.setSource(c.BindSourceAddr)
+	s.transport.Reconfigure()
 	s.repl.Configure(replicator.Config(s.cfg))
 	s.snap.UpdateWriteErr()
 	if s.cluster != nil {
@@ -122,7 +99,7 @@ func (s *Server) registerHooks() {
 		}
 		return nil
 	}, "maxclients")
-	s.cfg.OnChange(s.tlsChanged, "tls-cert-file", "tls-key-file", "tls-key-file-pass", "tls-client-cert-file",
+	s.cfg.OnChange(s.transport.Reload, "tls-cert-file", "tls-key-file", "tls-key-file-pass", "tls-client-cert-file",
 		"tls-client-key-file", "tls-client-key-file-pass", "tls-ca-cert-file", "tls-ca-cert-dir", "tls-protocols",
 		"tls-ciphers", "tls-auth-clients", "tls-session-caching",
 		"tls-session-cache-timeout", "tls-replication", "tls-cluster")
@@ -153,16 +130,6 @@ func (s *Server) valueLimits() codec.Limits {
 		StreamNodeMaxBytes: int(c.StreamNodeMaxBytes),
 		StreamNodeEntries:  int(c.StreamNodeMaxEntries),
 	}
-}
-
-// systemName returns the os field of INFO, such as "Linux 6.1.0 x86_64".
-func systemName() string {
-	var u unix.Utsname
-	if unix.Uname(&u) != nil {
-		return runtime.GOOS
-	}
-	return unix.ByteSliceToString(u.Sysname[:]) + " " + unix.ByteSliceToString(u.Release[:]) + " " +
-		unix.ByteSliceToString(u.Machine[:])
 }
 
 var errOOMScore = errors.New("Failed to set current oom_score_adj. Check server logs.") //nolint:staticcheck // Redis's text

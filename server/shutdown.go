@@ -45,7 +45,7 @@ func (h shutdownHost) ApplyActions()                   { h.s.replicator.Apply() 
 func (h shutdownHost) WakeReplicas()                   { h.s.wakeReplicas() }
 
 func (h shutdownHost) HasSentinels() (found bool) {
-	h.s.eachSession(func(c *session) { found = found || c.sentinel })
+	h.s.sessions.Each(func(c *session) { found = found || c.sentinel })
 	return found
 }
 
@@ -67,8 +67,8 @@ func (h shutdownHost) Persist(opt config.ShutdownOn) bool {
 
 func (h shutdownHost) Exiting() {
 	s := h.s
-	if !s.hasPartialData() && s.gate.RecordStop(s.runID) {
-		s.notifySentinels(lineage.NoteStopped + s.runID) // restoring a backup may overwrite the marker file
+	if !s.hasPartialData() && s.gate.RecordStop(s.process.RunID) {
+		s.notifySentinels(lineage.NoteStopped + s.process.RunID) // restoring a backup may overwrite the marker file
 	}
 	for _, r := range slices.Clone(s.repl.Consumers()) {
 		c := r.Owner.(*session)
@@ -81,7 +81,7 @@ func (h shutdownHost) Exiting() {
 }
 
 func (h shutdownHost) Canceled() {
-	h.s.eachSession(func(c *session) {
+	h.s.sessions.Each(func(c *session) {
 		if c.isBlocked() && c.blocked.kind == blockedShutdown {
 			c.borrowOutput()
 			h.s.replyError(c, errShutdown)

@@ -3,7 +3,6 @@ package server
 import (
 	"cmp"
 	"fmt"
-	"net"
 	"strings"
 
 	"github.com/vedette-ha/vedette/internal/frontend"
@@ -13,19 +12,18 @@ import (
 	"github.com/vedette-ha/vedette/internal/signals"
 	"github.com/vedette-ha/vedette/internal/symptoms"
 	"github.com/vedette-ha/vedette/server/command"
+	"github.com/vedette-ha/vedette/server/internal/clients"
+	"github.com/vedette-ha/vedette/server/internal/disconnect"
 )
 
 // This file records the server's refusals as signals. Except for CLIENT KILL, nothing here runs for a command that
 // succeeds.
 
-const (
-	httpPortSignal = "http-port"
-	idleAfterMs    = 10_000
-)
+const httpPortSignal = "http-port"
 
 // example describes c as the client of a signal.
 func (c *session) example() info.Example {
-	e := info.Example{Client: c.addr(), ClientName: cmp.Or(c.attrs.Name, c.attrs.LibName)}
+	e := info.Example{Client: c.Addr(), ClientName: cmp.Or(c.attrs.Name, c.attrs.LibName)}
 	if c.user != nil && c.authSatisfied() {
 		e.User = c.user.Name()
 	}
@@ -93,29 +91,29 @@ func (c *session) noteFailure(err *resp.Error) {
 }
 
 // noteClose records a disconnection that the client did not ask for.
-func (c *session) noteClose(reason closeReason) {
+func (c *session) noteClose(reason disconnect.Reason) {
 	var name, text string
 	class := info.SignalRefusal
 	switch reason {
-	case closeHardLimit, closeSoftLimit:
+	case disconnect.HardLimit, disconnect.SoftLimit:
 		name, text = info.SignalOutputBuffer, "client-output-buffer-limit normal"
 		if c.class == classPubSub {
 			text = "client-output-buffer-limit pubsub"
 		} else if c.class == classReplica {
 			text = "client-output-buffer-limit replica"
 		}
-	case closeQueryLimit:
+	case disconnect.QueryLimit:
 		name, text = info.SignalQueryBuffer, "client-query-buffer-limit"
-	case closeEvicted:
+	case disconnect.Evicted:
 		name, text = info.SignalEvicted, "maxmemory-clients"
-	case closeIdle:
-		if int64(c.srv.cfg.Timeout)*1000 >= idleAfterMs {
+	case disconnect.Idle:
+		if int64(c.srv.cfg.Timeout)*1000 >= clients.IdleAfterMs {
 			return
 		}
 		name, text = info.SignalIdleTimeout, fmt.Sprintf("timeout %d", c.srv.cfg.Timeout)
-	case closeNoAuth:
+	case disconnect.NoAuth:
 		name, class, text = "login-timeout", info.SignalProbe, "the client did not log in"
-	case closeHTTP:
+	case disconnect.HTTP:
 		name, class, text = info.SignalProtocol, info.SignalProbe, "an HTTP request"
 	default: // requested, part of a role change, or recorded where it is decided
 		return
@@ -159,7 +157,7 @@ func (s *Server) recordSymptoms() {
 		if c.wantWrite { // otherwise the output is held
 			pending = c.pendingBytes()
 		}
-		clients.Observe(&c.tcp, c.addr(), pending, func() (symptoms.TCP, bool) { return netpoll.StateOf(c.conn) })
+		clients.Observe(&c.tcp, c.Addr(), pending, func() (symptoms.TCP, bool) { return netpoll.StateOf(c.conn) })
 	}
 	for _, found := range clients.Rotate() {
 		s.signals.Record(found.Name, found.Class, found.Example)
@@ -175,7 +173,7 @@ func (s *Server) recordFanOut() {
 	} else if n := len(s.monitors); n >= manyMonitors {
 		text = fmt.Sprintf("each command is copied to %d MONITOR clients", n)
 	}
-	if text != "" && (s.requests.Slow().Cause != "" || s.stats.stalls.Sustained(s.loop.Now())) {
+	if text != "" && (s.requests.Slow().Cause != "" || s.stats.Stalls.Sustained(s.loop.Now())) {
 		s.signals.Record(info.SignalFanOut, info.SignalProbe, info.Example{Text: text})
 	}
 }
@@ -184,32 +182,10 @@ func (s *Server) recordFanOut() {
 // removal of idle connections are routine.
 func (c *session) noteKill(victim *session) {
 	own := c.sentinel || frontend.IsSentinelName(c.attrs.Name) || strings.HasPrefix(c.attrs.Name, "vedette-")
-	if own || victim == c || c.srv.loop.TurnWall-victim.lastActive >= idleAfterMs {
+	if own || victim == c || c.srv.loop.TurnWall-victim.lastActive >= clients.IdleAfterMs {
 		return
 	}
 	e := c.example()
 	e.Text = "CLIENT KILL disconnected an active client"
 	c.srv.signals.Record(info.SignalClientKill, info.SignalRefusal, e)
-}
-
-// appendTopClient names the client with the most connections, once they approach maxclients.
-func (s *Server) appendTopClient(b []byte) []byte {
-	if s.sessions.Len() < s.cfg.MaxClients*9/10 {
-		return b
-	}
-	var top info.TopClient
-	groups := map[[3]string]info.TopClient{}
-	for _, c := range s.sessions.All() {
-		e := c.example()
-		host, _, _ := net.SplitHostPort(e.Client)
-		key := [...]string{host, e.ClientName, e.User}
-		g := groups[key]
-		if g.Connections++; s.loop.TurnWall-c.lastActive >= idleAfterMs {
-			g.Idle++
-		}
-		if groups[key] = g; g.Connections > top.Connections {
-			top = info.TopClient{Host: host, Name: e.ClientName, User: e.User, Connections: g.Connections, Idle: g.Idle}
-		}
-	}
-	return top.AppendInfo(b)
 }

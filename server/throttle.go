@@ -21,7 +21,7 @@ func (c *session) awaitTurn() {
 	if len(t.waiting) == 0 {
 		t.since = s.loop.TurnMono
 	}
-	s.stats.throttledWrites++
+	s.stats.ThrottledWrites++
 	t.waiting = append(t.waiting, c)
 	c.pauseRead(true) // further input stays in the socket, which slows down a pipelining client too
 	c.block(&blocked{kind: blockedPaused})
@@ -36,7 +36,7 @@ func (s *Server) resumeWriters() {
 	if len(t.waiting) == 0 {
 		return
 	}
-	s.stats.throttledTime += s.loop.TurnMono - t.since
+	s.stats.ThrottledTime += s.loop.TurnMono - t.since
 	t.since = s.loop.TurnMono
 	for s.mayResumeWriters() {
 		c := t.waiting[0]
@@ -64,6 +64,6 @@ func (s *Server) appendThrottleInfo(b []byte) []byte {
 			waiting++
 		}
 	}
-	return info.Append(b, "repl_throttled_clients", waiting, "repl_throttled_writes", s.stats.throttledWrites,
-		"repl_throttled_msec", s.stats.throttledTime.Milliseconds())
+	return info.Append(b, "repl_throttled_clients", waiting, "repl_throttled_writes", s.stats.ThrottledWrites,
+		"repl_throttled_msec", s.stats.ThrottledTime.Milliseconds())
 }

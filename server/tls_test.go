@@ -68,7 +68,7 @@ func TestTLSPort(t *testing.T) {
 	if err := os.WriteFile(s.cfg.TLS.CertFile, []byte("half"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := s.identity.Load().Refresh(); err == nil {
+	if _, err := s.transport.Identity().Refresh(); err == nil {
 		t.Error("Refresh accepted an invalid certificate")
 	}
 	again = &testServer{t: t, addr: "TLS", c: dialTLS(t, ca, tlsPort)}

@@ -4,10 +4,8 @@ import (
 	"fmt"
 	"net"
 	"strconv"
-	"strings"
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/internal/info"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/internal/symptoms"
@@ -216,7 +214,7 @@ func (s *Server) profileCall(c *session, cmd *command.Command, args [][]byte, to
 		s.requests.Profile(nil)
 		return
 	}
-	s.requests.Profile(&traffic.Call{Command: cmd.Full, Key: firstKey(cmd, args), Client: c.application(), Took: took})
+	s.requests.Profile(&traffic.Call{Command: cmd.Full, Key: firstKey(cmd, args), Client: c.Application(), Took: took})
 }
 
 // maxShownKey is the length in bytes to which key names are truncated.
@@ -229,12 +227,12 @@ func firstKey(cmd *command.Command, args [][]byte) string {
 	return ""
 }
 
-// application describes c by what its connection pool has in common.
-func (c *session) application() string {
+// Application describes c by what its connection pool has in common.
+func (c *session) Application() string {
 	if c.class == classMaster {
 		return "the master"
 	}
-	host, _, _ := net.SplitHostPort(c.addr())
+	host, _, _ := net.SplitHostPort(c.Addr())
 	if c.attrs.Name != "" {
 		return fmt.Sprintf("%.64s at %s (user %s)", c.attrs.Name, host, c.user.Name())
 	}
@@ -242,7 +240,7 @@ func (c *session) application() string {
 }
 
 func (s *Server) rotateTraffic() {
-	t, bytes := &s.requests, s.stats.netIn+s.stats.netOut
+	t, bytes := &s.requests, s.stats.NetIn+s.stats.NetOut
 	t.Rotate(s.loop.TurnMono-t.rotatedAt, bytes-min(t.rotatedBytes, bytes))
 	t.rotatedAt, t.rotatedBytes = s.loop.TurnMono, bytes
 	s.recordFailingCommands()
@@ -253,11 +251,11 @@ func (s *Server) rotateTraffic() {
 
 // recordMisses ends a period. Eviction is the normal work of a cache, unless most lookups miss or the miss rate jumps.
 func (s *Server) recordMisses() {
-	t, evicted := &s.requests, uint64(s.stats.evicted)
-	if s.lookups.Hits < t.lookups.Hits || s.lookups.Misses < t.lookups.Misses { // CONFIG RESETSTAT
+	t, evicted := &s.requests, uint64(s.stats.Evicted)
+	if s.stats.Lookups.Hits < t.lookups.Hits || s.stats.Lookups.Misses < t.lookups.Misses { // CONFIG RESETSTAT
 		t.lookups = command.Lookups{}
 	}
-	hits, misses := s.lookups.Hits-t.lookups.Hits, s.lookups.Misses-t.lookups.Misses
+	hits, misses := s.stats.Lookups.Hits-t.lookups.Hits, s.stats.Lookups.Misses-t.lookups.Misses
 	if evicted > t.evicted {
 		t.removal = info.Example{}
 		if t.misses.NoteRemoval(); misses > hits {
@@ -269,49 +267,5 @@ func (s *Server) recordMisses() {
 		e.Text = fmt.Sprintf("%d %% of lookups miss, up from %.0f %%", 100*misses/(hits+misses), 100*usual)
 		s.signals.Record(info.SignalMissRate, info.SignalProbe, e)
 	}
-	t.evicted, t.lookups = evicted, s.lookups
-}
-
-// maySeeClients reports whether c may see the key names and addresses of other clients.
-func (c *session) maySeeClients() bool {
-	return c.user.MayRun("slowlog|get") || frontend.MayControlServer(c.user)
-}
-
-// appendPrivateInfo appends the requested INFO sections that contain key names or client data. "all" does not
-// include them, but a sentinel's plain INFO has what its diagnosis needs. A sentinel has no client name if it
-// connected during a busy script.
-func (s *Server) appendPrivateInfo(b []byte, c *session, requested [][]byte) ([]byte, error) {
-	var busiest, changes bool
-	for _, name := range requested {
-		busiest, changes = busiest || resp.Is(name, "busiest"), changes || resp.Is(name, "changes")
-	}
-	switch {
-	case len(requested) == 0 && (c.sentinel || strings.HasPrefix(c.attrs.Name, frontend.SentinelName)) && c.maySeeClients():
-		busiest, changes = s.requests.Slow().Cause != "" || s.stats.stalls.Sustained(s.loop.Now()), len(s.changeLog.recent) > 0
-	case (busiest || changes) && !c.maySeeClients():
-		return nil, resp.Errorf("NOPERM INFO busiest and INFO changes need the permission for SLOWLOG GET")
-	}
-	if busiest {
-		top := s.requests.Busiest()
-		top.SlowLog = s.slowCalls()
-		b = top.Append(beginSection(b, "Busiest"))
-	}
-	if changes {
-		b = s.changeLog.appendInfo(beginSection(b, "Changes"))
-	}
-	return b, nil
-}
-
-func (s *Server) slowCalls() (calls []info.SlowCall) {
-	for _, e := range s.slowlog.Newest(info.MaxBusiest) {
-		call := info.SlowCall{At: time.Unix(e.At, 0), Seconds: e.Took.Seconds(), Command: string(e.Args[0]), Client: e.Addr}
-		if cmd, err := s.table.Find(e.Args); err == nil {
-			call.Command, call.Key = cmd.Full, firstKey(cmd, e.Args)
-		}
-		if e.Name != "" {
-			call.Client = e.Name + " at " + e.Addr
-		}
-		calls = append(calls, call)
-	}
-	return calls
+	t.evicted, t.lookups = evicted, s.stats.Lookups
 }

@@ -2,7 +2,6 @@ package server
 
 import (
 	"errors"
-	"slices"
 
 	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/internal/info"
@@ -11,6 +10,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/tlsconfig"
 	"github.com/vedette-ha/vedette/internal/tunnel"
 	"github.com/vedette-ha/vedette/server/command"
+	"github.com/vedette-ha/vedette/server/internal/disconnect"
 )
 
 // A proxy sends many clients through one connection, a tunnel. Each stream in it is the connection of an
@@ -36,7 +36,7 @@ func (s *Server) cmdProxyTunnel(ctx *command.Ctx) error {
 		return frontend.ErrTooMany
 	default:
 		c.wantsNames = string(ctx.Args[1]) == tunnel.VersionWithNames
-		c.closeAfter(closeTunnel)
+		c.closeAfter(disconnect.Tunnel)
 		ctx.Out.Status("OK")
 		return nil
 	}
@@ -46,7 +46,7 @@ func (s *Server) cmdProxyTunnel(ctx *command.Ctx) error {
 func (c *session) becomeTunnel() {
 	s, conn := c.srv, c.conn
 	c.conn = nil
-	c.close(closeTunnel)
+	c.close(disconnect.Tunnel)
 	t := s.newSession()
 	mux := s.loop.Poller.Multiplex(conn, c, t, tunnel.Server, tunnelBudget)
 	if t.conn = mux; c.wantsNames {
@@ -67,20 +67,6 @@ func (c *session) isTunneled() bool {
 	return ok
 }
 
-// carries reports whether c is the tunnel of the session o.
-func (c *session) carries(o *session) bool {
-	stream, ok := o.conn.(*netpoll.Stream)
-	return ok && c.conn == netpoll.Conn(stream.Tunnel())
-}
-
-// mayKillTunnels reports whether a CLIENT KILL selects by identity. Other filters, such as a sentinel's TYPE
-// normal, are meant for the clients in a tunnel.
-func mayKillTunnels(args [][]byte) bool {
-	return len(args) == 3 || slices.ContainsFunc(args, func(arg []byte) bool {
-		return resp.Is(arg, "ID") || resp.Is(arg, "ADDR") || resp.Is(arg, "NAME") || resp.Is(arg, "USER")
-	})
-}
-
 // serveTunnel creates sessions for the new streams of the tunnel c, or closes c if it has failed.
 func (s *Server) serveTunnel(c *session) {
 	t := c.conn.(*netpoll.Tunnel)
@@ -89,10 +75,10 @@ func (s *Server) serveTunnel(c *session) {
 		s.connectStream(c, stream)
 	}
 	if violation, ok := errors.AsType[tunnel.ProtocolError](t.Err()); ok {
-		s.log.Warn().Str("proxy", c.addr()).Str("cause", string(violation)).Msg("Closing a tunnel after a protocol error; its clients will resume")
-		c.close(closeProtocolError)
+		s.log.Warn().Str("proxy", c.Addr()).Str("cause", string(violation)).Msg("Closing a tunnel after a protocol error; its clients will resume")
+		c.close(disconnect.ProtocolError)
 	} else if t.Err() != nil {
-		c.close(closePeerHangup)
+		c.close(disconnect.PeerHangup)
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/command"
+	"github.com/vedette-ha/vedette/server/internal/disconnect"
 )
 
 // newUnauthenticated returns the tracker for unauthenticated sessions. It stays empty if the default
@@ -51,7 +52,7 @@ func (s *Server) canAcceptClient() bool {
 	return s.unauthenticated.MakeRoom(s.regularSessions, s.cfg.MaxClients, s.loop.TurnMono, func(c *session) {
 		c.catchUp()
 		if c.unauthEntry.Queued() {
-			c.close(closeNoAuth)
+			c.close(disconnect.NoAuth)
 		}
 	})
 }
@@ -70,7 +71,7 @@ func (c *session) catchUp() {
 // enforceAuthTimeout closes sessions that have exceeded authentication-timeout.
 func (s *Server) enforceAuthTimeout() {
 	if limit := time.Duration(s.cfg.AuthTimeout) * time.Second; limit > 0 {
-		s.unauthenticated.EvictExpired(limit, s.loop.TurnMono, func(c *session) { c.close(closeNoAuth) })
+		s.unauthenticated.EvictExpired(limit, s.loop.TurnMono, func(c *session) { c.close(disconnect.NoAuth) })
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/acl"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/command"
+	"github.com/vedette-ha/vedette/server/internal/disconnect"
 )
 
 // This file enforces the ACL rules of package acl before each command, and closes sessions whose user
@@ -54,7 +55,7 @@ func (c *session) authenticate(cmdName, name, password []byte) error {
 	if u == nil {
 		c.deny(acl.Denial{Reason: acl.DeniedAuth, Object: string(cmdName)}, string(name), "toplevel")
 		if from := c.source(); from.IsValid() {
-			s.stats.refusedFrom = from
+			s.stats.RefusedFrom = from
 			s.authThrottle.RecordFailure(from, string(name), password, s.loop.Now())
 		}
 		s.signals.Login(c.example(), s.users.Get(string(name)))
@@ -72,7 +73,7 @@ func (c *session) deny(d acl.Denial, user, context string) {
 		context = "multi"
 	}
 	c.srv.users.Deny(acl.Entry{Reason: d.Reason, Context: context, Object: d.Object, User: user,
-		Client: string(c.describe(nil))}, now)
+		Client: c.srv.sessions.Describe(c)}, now)
 }
 
 // limited reports whether the session needs ACL checks. The master link is exempt.
@@ -163,7 +164,7 @@ func (s *Server) aclCommands() []command.Row {
 	var rows []command.Row
 	for _, sub := range acl.Subcommands() {
 		rows = append(rows, command.Row{Name: "ACL " + sub.Name, Run: func(ctx *command.Ctx) error {
-			defer s.watchUsers(ctx)()
+			defer s.changeLog.WatchUsers(sessionOf(ctx), ctx, s.users)()
 			return sub.Run(s.aclEnv(ctx), ctx.Args)
 		}})
 	}
@@ -192,13 +193,13 @@ func (s *Server) aclEnv(ctx *command.Ctx) *acl.Env {
 // endSessions closes the sessions affected by an ACL change. The caller's session is closed after its
 // reply is sent.
 func (s *Server) endSessions(caller *session, affected func(*session) bool) {
-	s.eachSession(func(c *session) {
+	s.sessions.Each(func(c *session) {
 		switch {
 		case c.class == classMaster || !affected(c):
 		case c == caller:
-			c.closeAfter(closeACLChange)
+			c.closeAfter(disconnect.ACLChange)
 		default:
-			c.close(closeACLChange)
+			c.close(disconnect.ACLChange)
 		}
 	})
 }
@@ -206,4 +207,31 @@ func (s *Server) endSessions(caller *session, affected func(*session) bool) {
 // hasDeniedSubscription reports whether the session has a subscription that its user's ACL forbids.
 func (c *session) hasDeniedSubscription() bool {
 	return c.limited() && c.subs.AnyDenied(c.user)
+}
+
+// refreshSecrets reloads changed certificate and password files in the background.
+func (s *Server) refreshSecrets() {
+	id := s.transport.Identity()
+	if id == nil && !s.passwords.Any() && !s.users.PasswordsElsewhere() || s.refreshingSecrets.Swap(true) {
+		return
+	}
+	s.loop.Go(func() {
+		defer s.refreshingSecrets.Store(false)
+		if id != nil {
+			id.Renew(&s.log)
+			id.Warn(&s.log, time.Now())
+		}
+		s.users.Refresh(&s.log)
+		if changed := s.passwords.Look(&s.log); changed != nil {
+			s.loop.Post(func() { s.renewPasswords(changed) })
+		}
+	})
+}
+
+// renewPasswords applies passwords whose files have changed.
+func (s *Server) renewPasswords(changed map[string]string) {
+	if err := s.cfg.RenewPasswords(changed); err != nil {
+		s.log.Warn().Err(err).Msg("the new password cannot be used")
+	}
+	s.applyConfig()
 }

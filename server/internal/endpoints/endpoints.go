@@ -1,4 +1,5 @@
-package server
+// Package endpoints serves the data server's http-port: metrics, health probes and the cluster dashboard.
+package endpoints
 
 import (
 	"cmp"
@@ -9,27 +10,32 @@ import (
 	"strings"
 	"time"
 
+	"github.com/rs/zerolog"
+
 	"github.com/vedette-ha/vedette/internal/web"
 	"github.com/vedette-ha/vedette/server/board"
 	"github.com/vedette-ha/vedette/server/command"
-	"github.com/vedette-ha/vedette/server/internal/startup"
+	"github.com/vedette-ha/vedette/server/config"
 	"github.com/vedette-ha/vedette/server/internal/admission"
 	"github.com/vedette-ha/vedette/server/loop"
 	"github.com/vedette-ha/vedette/server/metrics"
+	"github.com/vedette-ha/vedette/server/node"
 )
 
-// httpPort returns the HTTP endpoint for http-port. It is not listening yet.
-func (s *Server) httpPort() *web.Port {
-	return &web.Port{Handler: s.httpHandler, Admit: s.admit, Log: s.log,
-		Listen: func(ctx context.Context, port int) ([]net.Listener, error) {
-			listenCfg := startup.ListenConfig(s.cfg)
-			listenCfg.Kind = "http"
-			return s.listeners.ListenOn(ctx, listenCfg, port)
-		}}
+// Endpoints holds what the handlers read. They run on other goroutines, and use it only through loop.Ask.
+type Endpoints struct {
+	Loop      *loop.Loop
+	Log       *zerolog.Logger
+	Config    *config.Config
+	Table     *command.Table
+	Cluster   *node.Node // nil outside cluster mode
+	Info      func(sections [][]byte) []byte
+	Refusal   func(admission.Activity) error
+	Protected func() bool // whether protected-mode rejects remote clients
 }
 
-// httpHandler serves metrics, health probes and the cluster dashboard.
-func (s *Server) httpHandler() http.Handler {
+// Handler serves metrics, health probes and the cluster dashboard.
+func (e *Endpoints) Handler() http.Handler {
 	page := metrics.New()
 	var sections [][]byte // INFO sections exported as metrics
 	for _, name := range strings.Fields("server clients memory persistence stats replication cpu commandstats errorstats keyspace") {
@@ -43,12 +49,12 @@ func (s *Server) httpHandler() http.Handler {
 			familyOf map[string]string
 			ports    []int
 		}
-		a, err := loop.Ask(ctx, &s.loop, func() answer {
-			text := s.info(sections)
-			if s.cluster != nil {
-				text = append(text, s.cluster.Measures()...)
+		a, err := loop.Ask(ctx, e.Loop, func() answer {
+			text := e.Info(sections)
+			if e.Cluster != nil {
+				text = append(text, e.Cluster.Measures()...)
 			}
-			return answer{text, s.familyLatencies(), s.commandFamilies(), []int{s.cfg.Port, s.cfg.TLSPort, s.cfg.ReplicaAnnouncePort}}
+			return answer{text, e.familyLatencies(), e.commandFamilies(), []int{e.Config.Port, e.Config.TLSPort, e.Config.ReplicaAnnouncePort}}
 		})
 		if err == nil {
 			page.Put(out, string(a.text), func(command string) string { return a.familyOf[command] }, a.families)
@@ -56,24 +62,24 @@ func (s *Server) httpHandler() http.Handler {
 		}
 		return err
 	}))
-	mux.HandleFunc("GET /{$}", s.clusterDashboard())
-	mux.HandleFunc("GET /healthz", s.probe(func() error { return nil }))
-	mux.HandleFunc("GET /readyz", s.probe(func() error { return s.refusal(admission.Readiness) }))
-	mux.HandleFunc("GET /primary", s.probe(func() error { return s.refusal(admission.Primary) }))
+	mux.HandleFunc("GET /{$}", e.clusterDashboard())
+	mux.HandleFunc("GET /healthz", e.probe(func() error { return nil }))
+	mux.HandleFunc("GET /readyz", e.probe(func() error { return e.Refusal(admission.Readiness) }))
+	mux.HandleFunc("GET /primary", e.probe(func() error { return e.Refusal(admission.Primary) }))
 	return mux
 }
 
 // clusterDashboard serves the cluster status page, or 404 outside cluster mode.
-func (s *Server) clusterDashboard() http.HandlerFunc {
+func (e *Endpoints) clusterDashboard() http.HandlerFunc {
 	page := board.New()
 	return func(w http.ResponseWriter, r *http.Request) {
-		if s.cluster == nil {
+		if e.Cluster == nil {
 			http.NotFound(w, r)
 			return
 		}
 		ctx, cancel := context.WithTimeoutCause(r.Context(), probeTimeout, errUnresponsive)
 		defer cancel()
-		view, err := loop.Ask(ctx, &s.loop, s.cluster.View)
+		view, err := loop.Ask(ctx, e.Loop, e.Cluster.View)
 		if err != nil {
 			web.WriteText(w, http.StatusServiceUnavailable, err.Error())
 			return
@@ -81,26 +87,16 @@ func (s *Server) clusterDashboard() http.HandlerFunc {
 		host, _, _ := net.SplitHostPort(r.Host)
 		view.Read(host)
 		if err := page.Write(w, &view.Cluster); err != nil {
-			s.log.Debug().Err(err).Msg("Failed to send the cluster dashboard")
+			e.Log.Debug().Err(err).Msg("Failed to send the cluster dashboard")
 		}
 	}
 }
 
-// openHTTP listens on http-port at the bind addresses. It uses TLS if tls-port is set.
-func (s *Server) openHTTP() error {
-	var handshake web.HandshakeFunc
-	if s.cfg.TLSPort > 0 {
-		handshake = s.listeners.Secure
-	}
-	s.signals.Release(httpPortSignal) // CONFIG SET reports its own failure
-	return s.http.Open(s.loop.Context(), s.cfg.HTTPPort, handshake)
-}
-
-// admit enforces protected-mode for remote HTTP clients.
-func (s *Server) admit(ctx context.Context) error {
+// Admit enforces protected-mode for remote HTTP clients.
+func (e *Endpoints) Admit(ctx context.Context) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, probeTimeout, errUnresponsive)
 	defer cancel()
-	protected, err := loop.Ask(ctx, &s.loop, s.protected)
+	protected, err := loop.Ask(ctx, e.Loop, e.Protected)
 	if protected {
 		err = errors.New("protected-mode is on and the default user has no password: only local requests are accepted. " +
 			"Set a password, or CONFIG SET protected-mode no")
@@ -116,11 +112,11 @@ var errUnresponsive = errors.New("the server is not responding")
 
 // probe returns a handler that runs check on the event loop and responds with 200, or with 503 and the
 // reason.
-func (s *Server) probe(check func() error) http.HandlerFunc {
+func (e *Endpoints) probe(check func() error) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		ctx, cancel := context.WithTimeoutCause(r.Context(), probeTimeout, errUnresponsive)
 		defer cancel()
-		refusal, err := loop.Ask(ctx, &s.loop, check)
+		refusal, err := loop.Ask(ctx, e.Loop, check)
 		if err = cmp.Or(err, refusal); err != nil {
 			web.WriteText(w, http.StatusServiceUnavailable, err.Error())
 			return
@@ -134,9 +130,9 @@ func (s *Server) probe(check func() error) http.HandlerFunc {
 var latencyBounds = [...]uint64{1, 4, 16, 64, 256, 1 << 10, 1 << 12, 1 << 14, 1 << 16, 1 << 18, 1 << 20, 1 << 23}
 
 // familyLatencies aggregates command latencies by command family.
-func (s *Server) familyLatencies() map[string]metrics.Family {
+func (e *Endpoints) familyLatencies() map[string]metrics.Family {
 	all := map[string]metrics.Family{}
-	s.table.Each(func(cmd *command.Command) {
+	e.Table.Each(func(cmd *command.Command) {
 		st := &cmd.Stats
 		if st.Calls == 0 {
 			return
@@ -164,8 +160,8 @@ func (s *Server) familyLatencies() map[string]metrics.Family {
 }
 
 // commandFamilies maps each command name in INFO commandstats to its family.
-func (s *Server) commandFamilies() map[string]string {
+func (e *Endpoints) commandFamilies() map[string]string {
 	all := map[string]string{}
-	s.table.Each(func(cmd *command.Command) { all[cmd.Full] = cmd.Group() })
+	e.Table.Each(func(cmd *command.Command) { all[cmd.Full] = cmd.Group() })
 	return all
 }
