@@ -55,7 +55,7 @@ func (n *Node) RenewLease(now time.Time) bool {
 	if l.markerEnd != 0 && now.Sub(l.requestedAt) < leaseDuration || now.Sub(l.requestedAt) < leaseRenewInterval {
 		return false
 	}
-	if !n.appendControl(leaseFrame) {
+	if !n.control.append(n.stream, leaseFrame) {
 		return false
 	}
 	l.requestedAt, l.markerEnd = now, n.stream.Offset()

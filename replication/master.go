@@ -287,22 +287,6 @@ func (n *Node) countOnline(good func(*Replica) bool) (c int) {
 	return c
 }
 
-// RequestAcks sends REPLCONF GETACK to all replicas. Call it at most once per event-loop iteration,
-// regardless of how many clients issued WAIT. While the offset is frozen, the request is deferred.
-func (n *Node) RequestAcks() {
-	wanted := n.IsMaster() && len(n.replicas) > 0
-	n.acksDeferred = wanted && !n.appendControl(getAckFrame)
-}
-
-// appendControl appends a PING or GETACK, unless the offset is frozen, and reports whether it did.
-func (n *Node) appendControl(frame string) bool {
-	if n.opt.Frozen != nil && n.opt.Frozen() {
-		return false
-	}
-	n.stream.appendControl(frame)
-	return true
-}
-
 // replicasCron runs the master's periodic tasks, once per second.
 func (n *Node) replicasCron(now time.Time) {
 	n.expected.cron(now)
@@ -315,27 +299,6 @@ func (n *Node) replicasCron(now time.Time) {
 		n.dropTimedOut(r, now)
 	})
 	n.expireBacklog(now)
-}
-
-// Hush suppresses PINGs until the given time so that the replication offset stays fixed. In a Redis
-// Cluster manual failover, the replica waits until its offset equals the one that the master announced.
-func (n *Node) Hush(until time.Time) { n.noPingUntil = until }
-
-// ping appends a periodic PING to the stream so that replicas do not time out.
-func (n *Node) ping(now time.Time) {
-	if len(n.consumers) == 0 || n.lastPing.IsZero() {
-		n.lastPing = now
-	}
-	due := now.Sub(n.lastPing) >= n.conf.PingPeriod ||
-		n.conf.PingFirst && n.stream.Offset() == 0 && n.AckedBy(0) > 0
-	if due && n.mayAppendPeriodic(now) && n.appendControl(pingFrame) {
-		n.lastPing = now
-	}
-}
-
-// mayAppendPeriodic reports whether this server may add a PING or GETACK that no reply waits for.
-func (n *Node) mayAppendPeriodic(now time.Time) bool {
-	return n.IsMaster() && n.failover.state == NoFailover && !now.Before(n.noPingUntil) && !n.Gated()
 }
 
 // dropTimedOut disconnects r if it has sent no ACK, or read none of its snapshot, for repl-timeout.

@@ -33,10 +33,9 @@ type Node struct {
 	restore  restore
 	fsyncs   ownFsyncs
 
-	lastCron, lastPing time.Time
-	noPingUntil        time.Time // PINGs to replicas are suppressed until then; see Hush
-	acksDeferred       bool      // RequestAcks was called while the offset was frozen
-	actions            []Action
+	lastCron time.Time
+	control  controlCommands
+	actions  []Action
 }
 
 // Stats counts synchronizations for INFO stats.
@@ -55,7 +54,7 @@ func NewNode(conf Config, opt Options) *Node {
 	if opt.NewCopy == nil {
 		opt.NewCopy = NewCopy
 	}
-	return &Node{conf: conf, opt: opt, stream: NewStream(conf.BacklogSize, opt.NewID),
+	return &Node{conf: conf, opt: opt, control: controlCommands{frozen: opt.Frozen}, stream: NewStream(conf.BacklogSize, opt.NewID),
 		noLoss: noLossMode{copyID: opt.NewCopy(), nextCopyID: opt.NewCopy()}}
 }
 
@@ -135,7 +134,7 @@ func (n *Node) KeepAlive(now time.Time) (ack []byte) {
 // Turn must be called once per event-loop iteration, after handling events and before writing to
 // replicas. It is cheap when idle.
 func (n *Node) Turn(now time.Time) {
-	if n.acksDeferred {
+	if n.control.acksDeferred {
 		n.RequestAcks()
 	}
 	n.trackLargeCommands(now)

@@ -55,7 +55,7 @@ func (n *Node) renewAcks(r *Replica) {
 	if m := n.noLoss.member(r.copyID); m != nil {
 		n.RequestAcks()
 		barrier := n.stream.Offset()
-		if n.acksDeferred {
+		if n.control.acksDeferred {
 			barrier++
 		}
 		n.noLoss.barrier, m.barrier = barrier, barrier

@@ -69,10 +69,10 @@ func (n *Node) Stale(paths Path, now time.Time) Staleness {
 	return NotStale
 }
 
-// CheckStale returns an error reply if this server may be stale for one of paths.
-func (n *Node) CheckStale(paths Path, now time.Time) error {
-	if reason := n.Stale(paths, now); reason != NotStale {
-		return resp.Errorf("MASTERDOWN Refused because %s", reason)
+// Err returns the error reply of a stale server, or nil for NotStale.
+func (s Staleness) Err() error {
+	if s == NotStale {
+		return nil
 	}
-	return nil
+	return resp.Errorf("MASTERDOWN Refused because %s", s)
 }

@@ -63,7 +63,7 @@ func (n *Node) announceConfirmed(now time.Time) {
 		return r.state == Online && r.copyID != "" && (r.toldConfirmed == 0 && confirmed > 0 || confirmed-r.toldConfirmed >= minAnnouncedBytes)
 	}
 	if !slices.ContainsFunc(n.replicas, due) || !n.mayAppendPeriodic(now) ||
-		!n.appendControl(string(resp.AppendCommandString(nil, "REPLCONF", "GETACK", confirmedPrefix+strconv.FormatInt(int64(confirmed), 10)))) {
+		!n.control.append(n.stream, string(resp.AppendCommandString(nil, "REPLCONF", "GETACK", confirmedPrefix+strconv.FormatInt(int64(confirmed), 10)))) {
 		return
 	}
 	for _, r := range n.replicas {

@@ -129,7 +129,7 @@ func (c *session) runPostponed(b *blocked) {
 	}
 	s := c.srv
 	c.endBlock()
-	cmd, err := s.find(c, b.args)
+	cmd, err := c.commands.find(s.table, b.args)
 	if err == nil {
 		err = c.admit(cmd, b.args, true)
 	}

@@ -3,7 +3,6 @@ package server
 import (
 	"cmp"
 	"errors"
-	"net"
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/netpoll"
@@ -165,30 +164,6 @@ func (s *Server) flushWhileBusy() {
 	s.aof.StepInScript()
 	s.flushOutputs()
 	s.release()
-}
-
-// registerAccepted creates a session for each newly accepted connection.
-func (s *Server) registerAccepted() {
-	s.reclaimScreened()
-	for {
-		select {
-		case nc := <-s.accepted:
-			s.connect(nc)
-		default:
-			return
-		}
-	}
-}
-
-// enqueueAccepted passes an accepted connection from another goroutine to the event loop.
-func (s *Server) enqueueAccepted(nc net.Conn) {
-	select {
-	case s.accepted <- nc:
-		s.loop.Poller.Wake()
-		s.heartbeats.screen.Arrived()
-	case <-s.loop.Context().Done():
-		nc.Close()
-	}
 }
 
 // Kill implements extensions.Host.

@@ -7,6 +7,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/internal/info"
 	"github.com/vedette-ha/vedette/server/command"
+	"github.com/vedette-ha/vedette/server/internal/redact"
 	"github.com/vedette-ha/vedette/server/slow"
 )
 
@@ -37,7 +38,7 @@ func (s *Server) account(c *session, cmd *command.Command, args [][]byte, took t
 }
 
 func (s *Server) logEntry(c *session, cmd *command.Command, args [][]byte, took time.Duration) slow.Entry {
-	return slow.Entry{At: s.loop.TurnWall / 1000, Took: took, Args: s.redactArgs(cmd, args), Addr: c.Addr(), Name: c.attrs.Name}
+	return slow.Entry{At: s.loop.TurnWall / 1000, Took: took, Args: redact.Args(s.cfg, cmd, args), Addr: c.Addr(), Name: c.attrs.Name}
 }
 
 // requestBytes estimates the RESP size of a command, counting each length prefix as one digit.

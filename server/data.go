@@ -77,8 +77,7 @@ func (s *Server) logFlush(ctx *command.Ctx, keys int) {
 		e := c.example()
 		e.Command = ctx.Cmd.Full
 		s.signals.Record(info.SignalFlush, info.SignalProbe, e)
-		s.requests.removal = e
-		s.requests.misses.NoteRemoval()
+		s.requests.misses.Flushed(e)
 	}
 	s.changeLog.Flushed(c, ctx, keys)
 }

@@ -208,7 +208,7 @@ func (s *Server) crashCommands() []command.Row {
 				return debugging.Unknown(ctx)
 			}
 			s.log.Error().Msg(reason)
-			return s.crash(sig)
+			return raise(sig)
 		}
 	}
 	return []command.Row{
@@ -221,8 +221,8 @@ func (s *Server) crashCommands() []command.Row {
 	}
 }
 
-// crash sends sig to this process. The Go runtime dumps all goroutine stacks and exits.
-func (s *Server) crash(sig syscall.Signal) error {
+// raise sends sig to this process. The Go runtime dumps all goroutine stacks and exits.
+func raise(sig syscall.Signal) error {
 	if err := syscall.Kill(os.Getpid(), sig); err != nil {
 		return err
 	}
@@ -253,7 +253,7 @@ func (s *Server) cmdDebugRestart(ctx *command.Ctx) error {
 	time.Sleep(time.Duration(delay) * time.Millisecond) // blocks the event loop
 	err = syscall.Exec(exe, os.Args, os.Environ())
 	s.log.Error().Err(err).Msg("Failed to restart the server")
-	return s.crash(syscall.SIGABRT)
+	return raise(syscall.SIGABRT)
 }
 
 // DEBUG CLIENT-EVICTION

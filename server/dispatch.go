@@ -23,7 +23,7 @@ func (c *session) run(args [][]byte) {
 	if s.evictSessions(); c.closed {
 		return
 	}
-	cmd, err := s.find(c, args)
+	cmd, err := c.commands.find(s.table, args)
 	if cmd == nil && resp.IsHTTP(args[0]) {
 		s.dropHTTP(c)
 		return
@@ -175,26 +175,30 @@ func repliesByPush(cmd *command.Command) bool {
 	return cmd != nil && cmd.Has(command.PubSub) && strings.HasSuffix(cmd.Name, "SUBSCRIBE")
 }
 
-// find returns the command named by args, or the same error as Redis.
-func (s *Server) find(c *session, args [][]byte) (*command.Command, error) {
-	cmd := c.lookup(args[0])
+// commandCache finds commands by name. It remembers the last one, because most clients repeat it.
+type commandCache struct {
+	name  []byte
+	found *command.Command
+}
+
+func (c *commandCache) lookup(table *command.Table, name []byte) *command.Command {
+	if c.found != nil && !c.found.Gone && string(name) == string(c.name) {
+		return c.found
+	}
+	cmd := table.Lookup(name)
+	if cmd != nil {
+		c.name, c.found = append(c.name[:0], name...), cmd
+	}
+	return cmd
+}
+
+// find returns the command or subcommand named by args, or the same error as Redis.
+func (c *commandCache) find(table *command.Table, args [][]byte) (*command.Command, error) {
+	cmd := c.lookup(table, args[0])
 	if cmd == nil {
 		return nil, resp.UnknownCommand(args)
 	}
 	return cmd.For(args)
-}
-
-// lookup finds a command by name. It caches the last result, because most clients repeat the same
-// command.
-func (c *session) lookup(name []byte) *command.Command {
-	if c.lastFound != nil && !c.lastFound.Gone && string(name) == string(c.lastName) {
-		return c.lastFound
-	}
-	cmd := c.srv.table.Lookup(name)
-	if cmd != nil {
-		c.lastName, c.lastFound = append(c.lastName[:0], name...), cmd
-	}
-	return cmd
 }
 
 // runsInMulti reports whether cmd runs immediately inside MULTI instead of being queued.

@@ -6,25 +6,22 @@
 // transactions are atomic. Slow work (file I/O, fsync, DNS, TLS handshakes, freeing large values) runs
 // on other goroutines, which return results through [loop.Loop.Post].
 //
-// Suggested reading order: server.go (state), session.go (client connections), loop.go (event loop),
-// schedule.go (whose turn it is), dispatch.go (checks before execution), host.go (services for
-// commands), effects.go (propagation to replicas and the AOF), large.go (sharing of large values),
-// tracking.go (client-side caching). Server and connection commands are in this package. Key commands
-// are in package command, and Server.families lists the rest.
+// # The path of a request
 //
-// Subpackages do not depend on sessions. Those that need the server define a Host interface,
-// implemented by the adapters in aof.go, cluster_host.go, scripting_host.go, search.go and migrate.go.
-// These components under internal also own their state. The file in parentheses connects each to the
-// sessions:
+//  1. Connection: accept.go creates a session (session.go), schedule.go gives it a turn, and input.go parses
+//     what it has sent.
+//  2. Admission: admission.go checks permissions, and asks the table in internal/admission whether the command
+//     runs, waits or fails.
+//  3. Execution: dispatch.go calls its handler. commands.go lists the handlers, and host.go serves them.
+//  4. Propagation: effects.go appends its changes to the replication stream, which also feeds the AOF.
+//  5. Release: hold.go keeps the reply until those changes are durable, and output.go sends it.
 //
-//   - blocking (blocking.go): clients that wait for keys or acknowledgements
-//   - pubsub (pubsub.go): subscriptions and keyspace notifications
-//   - held (hold.go): replies that wait for an fsync or for the in-sync replicas
-//   - proxied (proxy.go): resumable sessions of the proxy, and their receipts
-//   - compat (replica.go): what Redis and Valkey replicas can apply
-//   - masterlink (replica_link.go): connecting to the master, full syncs, and the position in its stream
-//   - loading (loading.go): the load in progress. The server chooses the files and replays AOF commands
-//   - restore (restore.go): DATASET, which replaces the dataset with an upload
+// # Components
+//
+// Everything else that has state is a component in a subpackage; docs/internals/architecture.md lists them.
+// A component sees neither the Server nor a session. It gets the components that it uses from
+// Server.initComponents, and declares the rest as a small Host interface. The types here whose names end in
+// Host implement those interfaces, and have no state.
 //
 // # Memory
 //

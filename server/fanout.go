@@ -1,17 +1,12 @@
 package server
 
 import (
-	"cmp"
 	"context"
 	"errors"
-	"net"
 	"slices"
-	"strconv"
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/client"
 	"github.com/vedette-ha/vedette/internal/resp"
-	"github.com/vedette-ha/vedette/server/cluster"
 	"github.com/vedette-ha/vedette/server/command"
 	"github.com/vedette-ha/vedette/server/internal/fanout"
 )
@@ -85,7 +80,7 @@ func (s *Server) runClusterWide(ctx *command.Ctx, local func(*command.Ctx) error
 	case c.fanout.part.Merging(), caller.fanout.local, ctx.Obey, !s.cfg.ClusterFanout, s.cluster == nil:
 		return local(ctx)
 	}
-	shards, err := s.fanoutShards(plan)
+	shards, err := s.shards.Targets(plan.defines)
 	me := s.cluster.Myself()
 	switch {
 	case err != nil:
@@ -97,64 +92,6 @@ func (s *Server) runClusterWide(ctx *command.Ctx, local func(*command.Ctx) error
 	}
 	s.startFanout(c, plan, shards)
 	return nil
-}
-
-// fanoutShards returns the masters to send a command to, in slot order. A change of a definition, such
-// as an index schema, also goes to masters without slots, which may be assigned slots later.
-func (s *Server) fanoutShards(plan fanoutPlan) (shards []fanout.Shard, err error) {
-	bitmaps, covered := make(map[*cluster.Node][]byte), 0
-	for _, r := range s.cluster.Ranges() {
-		if bitmaps[r.Owner] == nil {
-			bitmaps[r.Owner] = make([]byte, cluster.Slots/8)
-			shards = append(shards, fanout.Shard{ID: r.Owner.ID, Addr: s.shardAddr(r.Owner)})
-			if !plan.defines {
-				shards[len(shards)-1].Slots = bitmaps[r.Owner]
-			}
-		}
-		bitmap := bitmaps[r.Owner]
-		for slot := r.First; slot <= r.Last; slot++ {
-			bitmap[slot/8] |= 1 << (slot % 8)
-		}
-		covered += r.Last - r.First + 1
-	}
-	if !plan.defines {
-		if covered < cluster.Slots {
-			return nil, resp.Errorf("CLUSTERDOWN %d hash slots are not served", cluster.Slots-covered)
-		}
-		return shards, s.failedShard(shards)
-	}
-	me := s.cluster.Myself()
-	if bitmaps[me] == nil {
-		shards = append(shards, fanout.Shard{ID: me.ID, Addr: s.shardAddr(me)})
-	}
-	for _, n := range s.cluster.Nodes() {
-		if n != me && n.IsMaster() && bitmaps[n] == nil && n.Flags&(unreachable|cluster.Handshake) == 0 {
-			shards = append(shards, fanout.Shard{ID: n.ID, Addr: s.shardAddr(n), Optional: true})
-		}
-	}
-	return shards, s.failedShard(shards)
-}
-
-// unreachable are the flags of a node from which no reply is expected.
-const unreachable = cluster.Suspect | cluster.Failed | cluster.NoAddress
-
-// failedShard returns an error if the cluster bus has lost contact with one of the shards.
-func (s *Server) failedShard(shards []fanout.Shard) error {
-	for _, shard := range shards {
-		if n := s.cluster.Node(shard.ID); !shard.Optional && (n == nil || n != s.cluster.Myself() && n.Flags&unreachable != 0) {
-			return resp.Errorf("CLUSTERDOWN Shard %s is unreachable", shard.Addr)
-		}
-	}
-	return nil
-}
-
-// shardAddr returns a master's address, using the same port (TLS or plaintext) as replication.
-func (s *Server) shardAddr(n *cluster.Node) string {
-	port := n.Port
-	if tls := s.cfg.TLS; tls.Replication != tls.Cluster && n.OtherPort != 0 {
-		port = n.OtherPort
-	}
-	return net.JoinHostPort(n.IP, strconv.Itoa(port))
 }
 
 const (
@@ -182,23 +119,8 @@ func (s *Server) startFanout(c *session, plan fanoutPlan, shards []fanout.Shard)
 		r.wait.onCancel = func() { r.cancel(context.Canceled) }
 	}
 	c.blockFor(r.wait, 0)
-	r.call = s.newFanoutCall(c.user.Name(), r.wait.args, c.out.RESP3)
+	r.call = s.shards.NewCall(c.user.Name(), r.wait.args, c.out.RESP3)
 	r.attempt(shards)
-}
-
-// newFanoutCall returns a call with no target shards yet. It starts the connection pool on first use.
-func (s *Server) newFanoutCall(user string, args [][]byte, resp3 bool) fanout.Call {
-	if s.shardPool == nil {
-		s.shardPool = fanout.NewPool()
-		s.loop.Go(func() { s.shardPool.Run(s.loop.Context()) })
-	}
-	o := client.Options{Dial: client.DialFunc(nodeHost{s}.Dialer(s.cfg.TLS.Replication)), AuthOptional: true, Hurry: true,
-		Password: cmp.Or(s.cfg.MasterAuth, s.cfg.RequirePass), RESP3: resp3}
-	if s.cfg.MasterAuth != "" {
-		o.Username = s.cfg.MasterUser
-	}
-	return fanout.Call{User: user, Args: args, Options: o,
-		Timeout: time.Duration(min(max(s.cfg.ClusterNodeTimeout, 1000), 60_000)) * time.Millisecond}
 }
 
 // attempt sends the command to the shards. Waiting for them and merging happen in the background.
@@ -224,7 +146,7 @@ func (r *fanoutRun) attempt(shards []fanout.Shard) {
 // exchange queries the shards and writes the merged reply to out. If the plan has no merge function, it
 // returns the shard replies instead.
 func (r *fanoutRun) exchange(ctx context.Context, out *resp.Writer) ([]fanout.Reply, error) {
-	pool := r.c.srv.shardPool
+	pool := r.c.srv.shards.Pool()
 	if r.plan.defines {
 		v, err := pool.Define(ctx, &r.call)
 		if err == nil {
@@ -258,7 +180,7 @@ func (r *fanoutRun) watch(attempt context.Context) {
 		if attempt.Err() != nil {
 			return
 		}
-		if err := s.failedShard(r.call.Shards); err != nil {
+		if err := s.shards.Failed(r.call.Shards); err != nil {
 			r.cancel(err)
 			return
 		}
@@ -292,7 +214,7 @@ func (r *fanoutRun) retry() {
 	if r.c.blocked != r.wait {
 		return
 	}
-	if shards, err := r.c.srv.fanoutShards(r.plan); err != nil {
+	if shards, err := r.c.srv.shards.Targets(r.plan.defines); err != nil {
 		r.c.failWait(err)
 	} else {
 		r.attempt(shards)
@@ -306,8 +228,8 @@ func (h indexHost) IdleOnShards(name string, then func(idle time.Duration)) bool
 	if s.cluster == nil || !s.cfg.ClusterFanout || len(s.cluster.Nodes()) == 1 {
 		return false
 	}
-	shards, err := s.fanoutShards(fanoutPlan{})
-	call := s.newFanoutCall("", [][]byte{[]byte("CLUSTER"), []byte("FANOUT"), []byte("IDLE"), []byte(name)}, false)
+	shards, err := s.shards.Targets(false)
+	call := s.shards.NewCall("", [][]byte{[]byte("CLUSTER"), []byte("FANOUT"), []byte("IDLE"), []byte(name)}, false)
 	if call.Shards, call.User = shards, call.Options.Username; call.User == "" {
 		call.User = "default"
 	}
@@ -316,7 +238,7 @@ func (h indexHost) IdleOnShards(name string, then func(idle time.Duration)) bool
 		defer cancel()
 		var replies []fanout.Reply
 		if err == nil {
-			replies, err = s.shardPool.Query(ctx, &call)
+			replies, err = s.shards.Pool().Query(ctx, &call)
 		}
 		s.loop.Post(func() {
 			if err != nil {

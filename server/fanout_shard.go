@@ -5,9 +5,9 @@ import (
 
 	"github.com/vedette-ha/vedette/internal/acl"
 	"github.com/vedette-ha/vedette/internal/resp"
-	"github.com/vedette-ha/vedette/server/cluster"
 	"github.com/vedette-ha/vedette/server/command"
 	"github.com/vedette-ha/vedette/server/internal/fanout"
+	"github.com/vedette-ha/vedette/server/internal/shards"
 )
 
 // This file is the shard side of scatter-gather commands; see package fanout.
@@ -32,8 +32,6 @@ func (c *session) permits(check func(*acl.User) bool) bool {
 	other := c.fanout.user
 	return (!c.limited() || check(c.user)) && (other == nil || other.Unlimited() || check(other))
 }
-
-var errSlotsChanging = resp.Errorf("TRYAGAIN Slots are being migrated or have changed their master, so the result could be incomplete")
 
 // CLUSTER FANOUT LOCAL | BEGIN user slots | END | IDLE index
 func (s *Server) cmdClusterFanout(ctx *command.Ctx) error {
@@ -63,9 +61,9 @@ func (c *session) beginPart(name string, slots []byte) error {
 	s := c.srv
 	user := s.users.Get(name)
 	if user == nil {
-		return resp.Errorf("NOPERM User %s does not exist on shard %s", name, s.shardAddr(s.cluster.Myself()))
+		return resp.Errorf("NOPERM User %s does not exist on shard %s", name, s.shards.Addr(s.cluster.Myself()))
 	}
-	if err := s.checkSlots(slots); err != nil {
+	if err := s.shards.CheckSlots(slots); err != nil {
 		return err
 	}
 	c.fanout = fanoutState{local: true, part: new(fanout.Part), user: user, slots: bytes.Clone(slots)}
@@ -75,40 +73,13 @@ func (c *session) beginPart(name string, slots []byte) error {
 func (c *session) endPart() error {
 	s, ended := c.srv, c.fanout
 	c.fanout = fanoutState{local: true}
-	if err := s.checkSlots(ended.slots); err != nil {
+	if err := s.shards.CheckSlots(ended.slots); err != nil {
 		return err
 	}
 	if ended.part.Export != nil {
 		ended.part.Export(&c.out)
 	} else {
 		c.out.Status("OK")
-	}
-	return nil
-}
-
-// checkSlots returns an error unless this node serves exactly the slots of a bitmap, and has all of
-// their keys. An empty bitmap only requires a master.
-func (s *Server) checkSlots(bitmap []byte) error {
-	n := s.cluster
-	switch {
-	case !n.Myself().IsMaster():
-		return errSlotsChanging
-	case len(bitmap) == 0:
-		return nil
-	case !n.Up() && !s.cfg.ClusterReadsWhenDown:
-		return resp.Errorf("CLUSTERDOWN The cluster is down")
-	case !bytes.Equal(bitmap, n.Held()[:]):
-		return errSlotsChanging
-	}
-	held, db := n.Held(), s.space.DB(0)
-	for number := range cluster.Slots {
-		if n.Route(number)&cluster.Serve != 0 {
-			continue
-		}
-		if held.Has(number) && (n.Migrating(number) != nil || n.Holds(number) || n.Outdated(number) || db.IsOutdated(number)) ||
-			n.Importing(number) != nil && db.SlotLen(number) > 0 {
-			return errSlotsChanging
-		}
 	}
 	return nil
 }
@@ -122,7 +93,7 @@ func (c *session) runPart(plan fanoutPlan, local func(*command.Ctx) error) error
 		return resp.NewError(d.Error(user))
 	}
 	if plan.counts && ctx.DB.HiddenKeys() != nil {
-		return errSlotsChanging
+		return shards.ErrSlotsChanging
 	}
 	err := local(ctx)
 	if err != nil && plan.defines && c.srv.indexes.Applied(ctx, err) {

@@ -17,6 +17,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/slot"
 	"github.com/vedette-ha/vedette/internal/testsupport/redistest"
 	"github.com/vedette-ha/vedette/server/config"
+	"github.com/vedette-ha/vedette/server/internal/compat"
 	"github.com/vedette-ha/vedette/server/persist/inspect"
 )
 
@@ -164,7 +165,7 @@ func TestStreamHalts(t *testing.T) {
 func TestSlotCommandsOfAMaster(t *testing.T) {
 	x, y := slot.Of([]byte("x")), slot.Of([]byte("y"))
 	n := startServer(t, func(c *config.Config) { debuggable(c); c.AppendOnly = true })
-	n.want("TRIMSLOTS RANGES 1 0 16383", errOnlyReplicated.Error())
+	n.want("TRIMSLOTS RANGES 1 0 16383", compat.ErrOnlyReplicated.Error())
 	n.replicate(emptySnapshot, streamOfLines("MSET {x}a 1 {x}b 1 {y}a 1 {z}a 1", "CLUSTER SYNCSLOTS ACK",
 		"CLUSTER SETSLOT 1 MIGRATING id TIMEOUT 100", "CLUSTER FAILOVER FORCE REPLICAID id", fmt.Sprint("CLUSTER FLUSHSLOT ", y, " ASYNC"),
 		"MULTI", fmt.Sprint("TRIMSLOTS RANGES 2 0 0 ", x, " ", x), "CLUSTER SYNCSLOTS CONF a b", "EXEC"))
@@ -185,7 +186,7 @@ func TestSlotCommandsInACluster(t *testing.T) {
 	n.want("SET {y}a 1", "OK")
 	n.want(fmt.Sprint("CLUSTER FLUSHSLOT ", slot.Of([]byte("x"))), "OK")
 	n.want("DBSIZE", "1")
-	n.want("CLUSTER FLUSHSLOT 16384", errInvalidSlot.Error())
+	n.want("CLUSTER FLUSHSLOT 16384", compat.ErrInvalidSlot.Error())
 }
 
 // A replica in cluster mode stops replicating at a SELECT of a database other than 0, which a master in

@@ -39,14 +39,14 @@ func (s *Server) Ready(db int, key []byte) {
 // Notify implements command.Host. It publishes a keyspace notification if notify-keyspace-events
 // enables its class.
 func (s *Server) Notify(class command.Class, event string, key []byte, db int) {
-	if s.notify&class != 0 && s.notifies(key) {
-		s.pubsub.NotifyKey(s.notify, event, key, db)
+	if s.cfg.NotifyKeyspaceEvents&class != 0 && s.notifies(key) {
+		s.pubsub.NotifyKey(s.cfg.NotifyKeyspaceEvents, event, key, db)
 	}
 }
 
 // NotifyFields publishes field-level keyspace notifications for a hash.
 func (s *Server) NotifyFields(event string, key []byte, fields [][]byte, db int) {
-	if on := s.notify; on&command.Hash != 0 && on&pubsub.FieldClasses != 0 && s.notifies(key) {
+	if on := s.cfg.NotifyKeyspaceEvents; on&command.Hash != 0 && on&pubsub.FieldClasses != 0 && s.notifies(key) {
 		s.pubsub.NotifyFields(on, event, key, fields, db)
 	}
 }

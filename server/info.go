@@ -121,7 +121,7 @@ func (s *Server) appendLineageInfo(b []byte) []byte {
 }
 
 func (s *Server) infoServer(b []byte) []byte {
-	b = s.shutdown.AppendInfo(s.process.AppendInfo(b, s.threads))
+	b = s.shutdown.AppendInfo(s.process.AppendInfo(b, s.threads.count))
 	for _, f := range s.listeners.Info() {
 		b = info.Append(b, f[0], f[1])
 	}

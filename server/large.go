@@ -2,7 +2,6 @@ package server
 
 import (
 	"github.com/vedette-ha/vedette/internal/resp"
-	"github.com/vedette-ha/vedette/internal/rope"
 	"github.com/vedette-ha/vedette/server/keyspace"
 )
 
@@ -83,22 +82,6 @@ func (c *session) freezeOutput() {
 	c.fit.Note(len(c.out.Buf))
 	c.full.borrow(c.out.Buf)
 	c.out.Buf = c.srv.spareOut.Take(0)
-}
-
-// borrow appends p, which is immutable and must not be recycled.
-func (f *fullBuffers) borrow(p []byte) {
-	p = p[:len(p):len(p)]
-	f.bufs, f.borrowed = append(f.bufs, p), append(f.borrowed, p)
-	f.bytes, f.capacity = f.bytes+len(p), f.capacity+len(p)
-}
-
-// giveBack reports whether buf, which has been sent, was borrowed.
-func (f *fullBuffers) giveBack(buf []byte) bool {
-	if len(f.borrowed) == 0 || !rope.Contains(f.borrowed[0], buf) {
-		return false
-	}
-	f.borrowed[0], f.borrowed = nil, f.borrowed[1:]
-	return true
 }
 
 // watchLargeBuffers tells the collector about large buffers that have left the backlog and the AOF.

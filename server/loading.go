@@ -13,6 +13,7 @@ import (
 	"github.com/vedette-ha/vedette/server/command"
 	"github.com/vedette-ha/vedette/server/config"
 	"github.com/vedette-ha/vedette/server/internal/loading"
+	"github.com/vedette-ha/vedette/server/internal/redact"
 	"github.com/vedette-ha/vedette/server/internal/snapshot"
 	"github.com/vedette-ha/vedette/server/keyspace"
 	"github.com/vedette-ha/vedette/server/loader"
@@ -23,12 +24,12 @@ import (
 // loadHost adapts the server to loading.Host.
 type loadHost struct{ s *Server }
 
-func (h loadHost) ForLog(err error) error { return h.s.forLog(err) }
+func (h loadHost) ForLog(err error) error { return redact.Error(h.s.cfg, err) }
 
 func (h loadHost) Settings() loader.Settings {
 	s := h.s
 	return loader.Settings{
-		Limits:       s.valueLimits(),
+		Limits:       s.opt.Limits,
 		Policy:       s.cfg.MaxMemoryPolicy,
 		Now:          s.loop.TurnWall,
 		SkipChecksum: !s.cfg.RDBChecksum || s.debug.skipChecksums,

@@ -2,12 +2,15 @@ package server
 
 import (
 	"context"
-	"errors"
 	"runtime"
 	"time"
 
+	"github.com/rs/zerolog"
+
 	"github.com/vedette-ha/vedette/internal/netpoll"
+	"github.com/vedette-ha/vedette/server/loop"
 	"github.com/vedette-ha/vedette/server/node"
+	"github.com/vedette-ha/vedette/server/pace"
 )
 
 // readSize is the size of the shared read buffer. It limits the bytes read from a socket per event-loop
@@ -41,7 +44,7 @@ func (s *Server) runEventLoop(ctx context.Context) error {
 		now := s.loop.Mono()
 		s.publishVitals(now)
 		if len(s.requests.pending) > 0 {
-			s.advanceTimedRequests(now)
+			s.requests.advance(now)
 		}
 		s.stats.Iterations++
 		s.lastIteration = now - s.loop.TurnMono
@@ -52,7 +55,7 @@ func (s *Server) runEventLoop(ctx context.Context) error {
 		}
 		s.stats.Stalls.EndIteration(s.loop.Started, now, late, s.lastIteration)
 		s.sleeper.Turned(s.loop.TurnMono-end, now)
-		s.adjustIOThreads(now)
+		s.threads.adjust(s.cfg.IOThreads, &s.loop, &s.log, now, s.stats.Commands)
 		end = now
 		if ctx.Err() != nil {
 			s.scripts.shutdownSignaled.Store(false)
@@ -93,23 +96,29 @@ func (s *Server) finishIteration() {
 	s.evictSessions()  // after output, so that sent bytes are not counted
 }
 
-// adjustIOThreads sets the number of I/O threads from io-threads or, in automatic mode, from the
+// ioThreads is the number of I/O threads.
+type ioThreads struct {
+	count  int
+	scaler pace.Threads
+}
+
+// adjust sets the number of I/O threads from io-threads or, in automatic mode, from the
 // measured load.
-func (s *Server) adjustIOThreads(now time.Duration) {
-	n := s.cfg.IOThreads - 1
+func (t *ioThreads) adjust(configured int, l *loop.Loop, log *zerolog.Logger, now time.Duration, commands uint64) {
+	n := configured - 1
 	if n < 0 {
-		if !s.threadScaler.Turned(now-s.loop.TurnMono, now) {
+		if !t.scaler.Turned(now-l.TurnMono, now) {
 			return
 		}
-		n = s.threadScaler.Decide(now, s.stats.Commands, runtime.GOMAXPROCS(0))
+		n = t.scaler.Decide(now, commands, runtime.GOMAXPROCS(0))
 	}
-	if n == s.threads {
+	if n == t.count {
 		return
 	}
-	s.threads = n
-	s.log.Debug().Int("threads", n).Msg("Changing the number of I/O threads")
-	if err := s.loop.Poller.Spread(n); err != nil {
-		s.log.Warn().Err(err).Msg("Failed to change the number of I/O threads")
+	t.count = n
+	log.Debug().Int("threads", n).Msg("Changing the number of I/O threads")
+	if err := l.Poller.Spread(n); err != nil {
+		log.Warn().Err(err).Msg("Failed to change the number of I/O threads")
 	}
 }
 
@@ -192,45 +201,6 @@ func (s *Server) serveSession(c *session, readable, writable bool) {
 	default:
 		s.readFrom(c)
 	}
-}
-
-// readFrom performs one read and executes the complete commands. It reports whether it read any data.
-func (s *Server) readFrom(c *session) bool {
-	buf, n, fresh := c.ahead, len(c.ahead), true
-	if c.ahead = nil; buf == nil {
-		buf, fresh = c.readBuffer(s.rbuf)
-		var err error
-		if n, err = c.read(buf); err != nil {
-			if !errors.Is(err, netpoll.ErrAgain) {
-				c.readFailed(err)
-			}
-			return false
-		}
-	}
-	s.stats.Reads++
-	s.stats.ThreadedReads += uint64(min(s.threads, 1))
-	s.sleeper.Read(c.readAt, s.loop.TurnMono)
-	c.readAt = s.loop.TurnMono
-	s.stats.NetIn += uint64(n)
-	c.netIn += uint64(n)
-	c.lastActive = s.loop.TurnWall
-	if c.masterLink != nil {
-		s.stats.NetReplIn += uint64(n)
-		s.link.Received(n)
-	}
-	if fresh {
-		c.consume(buf[:n])
-		return true
-	}
-	c.in = c.in[:len(c.in)+n]
-	switch {
-	case !c.queryLimitOK():
-	case c.isBlocked():
-		c.account()
-	default:
-		c.consume(nil)
-	}
-	return true
 }
 
 // closeScheduled closes the sessions marked by scheduleClose.

@@ -8,6 +8,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/command"
 	"github.com/vedette-ha/vedette/server/internal/disconnect"
+	"github.com/vedette-ha/vedette/server/internal/redact"
 )
 
 // MONITOR
@@ -44,7 +45,7 @@ func (s *Server) feedMonitors(c *session, cmd *command.Command, args [][]byte) {
 }
 
 func (s *Server) showMonitors(c *session, cmd *command.Command, args [][]byte) {
-	line := monitorLine(time.Now(), c, s.redactArgs(cmd, args))
+	line := monitorLine(time.Now(), c, redact.Args(s.cfg, cmd, args))
 	for _, m := range s.monitors {
 		if m.closeAfterReply != disconnect.None {
 			continue // the client is closing, for example after QUIT

@@ -41,9 +41,6 @@ func (s *Server) transactionCommands() []command.Row {
 	}
 }
 
-// sessionOf returns the session that is executing the command.
-func sessionOf(ctx *command.Ctx) *session { return ctx.Session.(*session) }
-
 // memory estimates the size of the queued commands in bytes.
 func (t *transaction) memory() int {
 	if t == nil {

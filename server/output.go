@@ -6,7 +6,6 @@ import (
 	"github.com/vedette-ha/vedette/internal/netpoll"
 	"github.com/vedette-ha/vedette/internal/rope"
 	"github.com/vedette-ha/vedette/server/internal/disconnect"
-	"github.com/vedette-ha/vedette/server/replies"
 )
 
 // queueOutput schedules the session's output to be flushed at the end of this event-loop iteration.
@@ -53,7 +52,7 @@ const maxWritePerFlush = 1 << 20
 // closed.
 func (c *session) write(n int) bool {
 	c.srv.stats.Writes++
-	c.srv.stats.ThreadedWrites += uint64(min(c.srv.threads, 1))
+	c.srv.stats.ThreadedWrites += uint64(min(c.srv.threads.count, 1))
 	for budget := maxWritePerFlush; n > 0; {
 		buf := c.firstOutput()
 		written, err := c.conn.Send(buf[c.sent:min(c.sent+n, len(buf))])
@@ -89,18 +88,6 @@ func (c *session) setWantWrite(on bool) {
 	}
 }
 
-// outputChunkSize is the size in bytes at which an output buffer is sealed and a new one started.
-// Chunking avoids copying large replies as they grow.
-const outputChunkSize = 64 << 10
-
-// fullBuffers is a queue of sealed output buffers.
-type fullBuffers struct {
-	bufs     [][]byte
-	borrowed [][]byte // the elements of bufs that the keyspace or a resume.Pending may reference
-	bytes    int
-	capacity int // total capacity of bufs
-}
-
 // borrowOutput ensures that c.out has a buffer to append to, taking one from the pool if needed.
 func (c *session) borrowOutput() {
 	switch {
@@ -111,22 +98,6 @@ func (c *session) borrowOutput() {
 		return
 	}
 	c.out.Buf = c.srv.spareOut.Take(c.fit.Room())
-}
-
-// sealBuffer appends buf to the queue of sealed buffers.
-func (c *session) sealBuffer(buf []byte) {
-	c.full.bufs = append(c.full.bufs, buf)
-	c.full.bytes += len(buf)
-	c.full.capacity += cap(buf)
-	c.fit.Note(len(buf))
-}
-
-// firstOutput returns the next buffer to send.
-func (c *session) firstOutput() []byte {
-	if len(c.full.bufs) > 0 {
-		return c.full.bufs[0]
-	}
-	return c.out.Buf
 }
 
 // dropFull recycles the first sealed buffer after it has been sent.
@@ -180,24 +151,6 @@ func (c *session) Grow(buf []byte, n int) []byte {
 		c.srv.recycle(buf)
 	}
 	return larger
-}
-
-// outputEnd returns the total buffered output in bytes, including the already sent part of the first
-// buffer.
-func (c *session) outputEnd() int { return c.full.bytes + len(c.out.Buf) }
-
-// pendingBytes returns the number of unsent output bytes.
-func (c *session) pendingBytes() int { return c.outputEnd() - c.sent }
-
-// limitedBytes returns the output size that counts toward client-output-buffer-limit. As in Redis, the
-// first buffer is exempt and any overflow counts as at least one block, so a client that sets a tiny
-// limit still gets its OK.
-func (c *session) limitedBytes() uint64 {
-	n := c.pendingBytes() - c.fit.Size
-	if n <= 0 {
-		return 0
-	}
-	return uint64(max(n, replies.BufferMax))
 }
 
 // checkOutputLimit closes the session if it exceeds client-output-buffer-limit.

@@ -37,7 +37,7 @@ func (c *session) parsePayload(read func([]byte) *command.Payload) {
 	}
 	s := c.srv
 	var p resp.Parser
-	args, _, err := p.Next(c.in, &s.limits)
+	args, _, err := p.Next(c.in, &s.limits.client)
 	if err != nil || len(args) < 4 {
 		panic("server: a postponed command changed in the input buffer")
 	}

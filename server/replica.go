@@ -13,6 +13,7 @@ import (
 	"github.com/vedette-ha/vedette/server/internal/admission"
 	"github.com/vedette-ha/vedette/server/internal/compat"
 	"github.com/vedette-ha/vedette/server/internal/disconnect"
+	"github.com/vedette-ha/vedette/server/internal/redact"
 	"github.com/vedette-ha/vedette/server/internal/replicator"
 	"github.com/vedette-ha/vedette/server/loader"
 )
@@ -56,7 +57,7 @@ type compatHost struct{ s *Server }
 
 func (compatHost) StateOf(r *replication.Replica) *compat.Replica { return r.Owner.(*session).foreign }
 func (h compatHost) Proven()                                      { h.s.acks.Serve() }
-func (h compatHost) ForLog(err error) error                       { return h.s.forLog(err) }
+func (h compatHost) ForLog(err error) error                       { return redact.Error(h.s.cfg, err) }
 
 func (h compatHost) Dial(ctx context.Context, network, addr string) (net.Conn, error) {
 	return h.s.transport.DialReplication(ctx, network, addr)

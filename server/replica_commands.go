@@ -4,10 +4,12 @@ import (
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/replication"
 	"github.com/vedette-ha/vedette/server/command"
+	"github.com/vedette-ha/vedette/server/internal/compat"
 )
 
 func (s *Server) replicationCommands() []command.Row {
-	return append(s.slotCommands(), []command.Row{
+	slots := &compat.SlotCommands{Delete: s.deleteKeys, Replicated: func(ctx *command.Ctx) bool { return sessionOf(ctx).class == classMaster }}
+	return append(slots.Rows(), []command.Row{
 		{Name: "REPLICAOF", Run: s.notInCluster("ERR REPLICAOF not allowed in cluster mode.", s.cmdReplicaof)},
 		{Name: "SLAVEOF", Run: s.notInCluster("ERR REPLICAOF not allowed in cluster mode.", s.cmdReplicaof)},
 		{Name: "FAILOVER", Run: s.notInCluster("ERR FAILOVER not allowed in cluster mode. Use CLUSTER FAILOVER command instead.", s.cmdFailover)},

@@ -8,6 +8,7 @@ import (
 	"github.com/vedette-ha/vedette/replication"
 	"github.com/vedette-ha/vedette/server/command"
 	"github.com/vedette-ha/vedette/server/internal/disconnect"
+	"github.com/vedette-ha/vedette/server/internal/redact"
 )
 
 // linkHost adapts the server to masterlink.Host.
@@ -18,7 +19,7 @@ func (h linkHost) UsesTLS() bool          { return h.s.transport.SecuresReplicat
 func (h linkHost) ApplyActions()          { h.s.replicator.Apply() }
 func (h linkHost) PostponeRewrite()       { h.s.snap.PostponeRewrite() }
 func (h linkHost) Changes() int           { return h.s.snap.Changes }
-func (h linkHost) ForLog(err error) error { return h.s.forLog(err) }
+func (h linkHost) ForLog(err error) error { return redact.Error(h.s.cfg, err) }
 
 func (h linkHost) Dial(ctx context.Context, network, addr string) (net.Conn, error) {
 	return h.s.transport.DialReplication(ctx, network, addr)

@@ -9,6 +9,7 @@ import (
 	"github.com/vedette-ha/vedette/server/command"
 	"github.com/vedette-ha/vedette/server/internal/admission"
 	"github.com/vedette-ha/vedette/server/internal/pauses"
+	"github.com/vedette-ha/vedette/server/internal/redact"
 	"github.com/vedette-ha/vedette/server/internal/restore"
 	"github.com/vedette-ha/vedette/server/loader"
 )
@@ -20,7 +21,7 @@ func (h restoreHost) Client(ctx *command.Ctx) restore.Client { return uploader{s
 func (h restoreHost) ResumeWrites()                          { h.s.paused.End(pauses.Restore) }
 func (h restoreHost) ApplyReplActions()                      { h.s.replicator.Apply() }
 func (h restoreHost) Exit(cause error)                       { h.s.stopErr, h.s.loop.Stopped = cause, true }
-func (h restoreHost) ForLog(err error) error                 { return h.s.forLog(err) }
+func (h restoreHost) ForLog(err error) error                 { return redact.Error(h.s.cfg, err) }
 func (h restoreHost) IsEmpty() bool                          { return h.s.isEmpty() }
 func (h restoreHost) KeyCount() int                          { return h.s.keyCount() }
 func (h restoreHost) Changes() int                           { return h.s.snap.Changes }
@@ -68,7 +69,7 @@ func (h restoreHost) NewReplayer(from loader.Source) restore.Replayer { return h
 
 // The following methods complete restore.Replayer.
 
-func (p *player) Limits() *resp.Limits         { return &p.s.limitsStream }
+func (p *player) Limits() *resp.Limits         { return &p.s.limits.stream }
 func (p *player) HasModule(args [][]byte) bool { return p.s.code.HasModule(args) }
 
 func (p *player) LibrarySources() [][]byte { return p.s.code.Engine.Codes() }

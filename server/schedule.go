@@ -8,6 +8,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/netpoll"
 	"github.com/vedette-ha/vedette/internal/ordered"
 	"github.com/vedette-ha/vedette/server/internal/disconnect"
+	"github.com/vedette-ha/vedette/server/internal/prefetch"
 	"github.com/vedette-ha/vedette/server/keyspace"
 )
 
@@ -26,6 +27,7 @@ type scheduler struct {
 	// sliceEnd is when the clients' time ends, as server uptime. It is 0 if there is no control connection
 	// to make room for.
 	sliceEnd time.Duration
+	ahead    []byte // input read from a batch of clients; see readAhead
 }
 
 // turn is the work that a client in scheduler.queue waits to do.
@@ -177,4 +179,29 @@ func (s *Server) pollControl() {
 func (c *session) pauseRead(on bool) {
 	c.readPaused = on
 	c.conn.PauseRead(on)
+}
+
+// readAhead reads from a batch of clients before executing any of their commands, and prefetches the
+// key of each client's first command.
+func (s *Server) readAhead(batch []*session) {
+	var keys prefetch.Batch
+	free := s.sched.ahead
+	for _, c := range batch {
+		if !c.turn.readable || !c.readsAhead() || len(free) < readSize {
+			continue
+		}
+		size, err := c.conn.Read(free[:readSize])
+		if err != nil {
+			continue // readFrom will get the same error
+		}
+		c.ahead, free = free[:size], free[size:]
+		keys.Add(c.ctx.DB, c.ahead)
+	}
+	s.prefetcher.Load(&keys)
+}
+
+// readsAhead reports whether the session's next input starts a new command that will run in this batch.
+// The master link is excluded because another client's command can block it.
+func (c *session) readsAhead() bool {
+	return !c.closed && c.ahead == nil && len(c.in) == 0 && !c.isBlocked() && !c.readPaused && c.masterLink == nil && !c.isMigrationSource()
 }

@@ -131,15 +131,6 @@ func (s *Server) borrowCaller(client *session) {
 	c.selectDB(client.ctx.DBIndex)
 }
 
-// maxRetainedReply is the largest reply buffer kept between scripts, in bytes.
-const maxRetainedReply = 64 << 10
-
-func (c *session) trimReply() {
-	if cap(c.out.Buf) > maxRetainedReply {
-		c.out.Buf = nil
-	}
-}
-
 // scriptHost adapts the server to script.Host and extensions.Host.
 type scriptHost struct{ *Server }
 
@@ -180,9 +171,9 @@ func (h scriptHost) Call(args [][]byte) (reply []byte, due bool) {
 	return c.out.Buf, s.cmdMono-s.scripts.run.polled >= time.Millisecond
 }
 
-// findInScript is like Server.find, but returns the script variants of the errors.
+// findInScript is like commandCache.find, but returns the script variants of the errors.
 func (c *session) findInScript(args [][]byte) (*command.Command, error) {
-	cmd := c.lookup(args[0])
+	cmd := c.commands.lookup(c.srv.table, args[0])
 	if cmd != nil && cmd.IsContainer() && len(args) > 1 {
 		cmd = cmd.Sub(args[1])
 	}

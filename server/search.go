@@ -121,7 +121,7 @@ func (s *Server) defineIndexes(commands [][]byte, merge bool) {
 		s.indexes.Clear()
 	}
 	for _, d := range commands {
-		args, _, err := new(resp.Parser).Next(d, &s.limitsStream)
+		args, _, err := new(resp.Parser).Next(d, &s.limits.stream)
 		if err == nil && len(args) == 2 && resp.Is(args[0], "PING") {
 			s.handleStreamMessage(args[1])
 			continue

@@ -32,7 +32,6 @@ import (
 	"github.com/vedette-ha/vedette/server/internal/disconnect"
 	"github.com/vedette-ha/vedette/server/internal/eviction"
 	"github.com/vedette-ha/vedette/server/internal/expiry"
-	"github.com/vedette-ha/vedette/server/internal/fanout"
 	"github.com/vedette-ha/vedette/server/internal/gate"
 	"github.com/vedette-ha/vedette/server/internal/hotkeys"
 	"github.com/vedette-ha/vedette/server/internal/invalidation"
@@ -40,11 +39,13 @@ import (
 	"github.com/vedette-ha/vedette/server/internal/masterlink"
 	"github.com/vedette-ha/vedette/server/internal/noloss"
 	"github.com/vedette-ha/vedette/server/internal/pauses"
+	"github.com/vedette-ha/vedette/server/internal/prefetch"
 	"github.com/vedette-ha/vedette/server/internal/proxied"
 	"github.com/vedette-ha/vedette/server/internal/pubsub"
 	"github.com/vedette-ha/vedette/server/internal/replicator"
 	"github.com/vedette-ha/vedette/server/internal/report"
 	"github.com/vedette-ha/vedette/server/internal/restore"
+	"github.com/vedette-ha/vedette/server/internal/shards"
 	"github.com/vedette-ha/vedette/server/internal/shutdown"
 	"github.com/vedette-ha/vedette/server/internal/snapshot"
 	"github.com/vedette-ha/vedette/server/internal/startup"
@@ -117,14 +118,12 @@ type Server struct {
 	transport    *transport.Transport
 
 	// Event loop and background work.
-	loop         loop.Loop
-	accepted     chan net.Conn // connections waiting to become sessions
-	workerSem    chan struct{} // limits concurrent background work
-	shardPool    *fanout.Pool  // nil before the first fan-out
-	sleeper      pace.Rest
-	threadScaler pace.Threads
-	threads      int // number of I/O threads
-	heartbeats   heartbeats
+	loop       loop.Loop
+	accepted   chan net.Conn // connections waiting to become sessions
+	workerSem  chan struct{} // limits concurrent background work
+	sleeper    pace.Rest
+	threads    ioThreads
+	heartbeats heartbeats
 
 	disk *datadir.Watch
 
@@ -182,24 +181,19 @@ type Server struct {
 	debug   debugFlags
 
 	// Derived from the configuration: see applyConfig.
-	opt          command.Options
-	limits       resp.Limits
-	limitsStream resp.Limits // for the master link and RDB aux fields, where receipts may exceed limits
-	limitsNoAuth resp.Limits
-	notify       command.Class // notify-keyspace-events
+	opt    command.Options
+	limits protocolLimits
 
 	// Reusable buffers.
-	rbuf         []byte
-	ahead        []byte                   // input read from a batch of clients; see readAhead
-	prefetchSink byte                     // keeps prefetch loads from being optimized away
-	elements     [keyspace.WarmMax][]byte // scratch for session.prefetchElements
-	streams      stream.Packer
-	lzf          lzf.Compressor
-	dumps        command.Dumper
-	scratch      []byte // Ctx.Scratch of the current command
-	spareOut     replies.Spares
-	pushOut      resp.Writer
-	aclKeys      []acl.Key // scratch for ACL checks
+	rbuf       []byte
+	prefetcher prefetch.Prefetcher
+	streams    stream.Packer
+	lzf        lzf.Compressor
+	dumps      command.Dumper
+	scratch    []byte // Ctx.Scratch of the current command
+	spareOut   replies.Spares
+	pushOut    resp.Writer
+	aclKeys    []acl.Key // scratch for ACL checks
 
 	// Dataset, persistence and replication.
 	space      *keyspace.Space
@@ -222,6 +216,7 @@ type Server struct {
 	proxies    *proxied.Sessions
 	node       *node.Node // provides the CLUSTER commands, even outside cluster mode
 	cluster    *node.Node // same as node in cluster mode, otherwise nil
+	shards     *shards.Map
 	indexes    *indexes.Set
 
 	// Statistics and process memory management.
@@ -249,7 +244,7 @@ func New(o Options) (*Server, error) {
 		customListeners: o.Listeners, customBus: o.Bus,
 		accepted: make(chan net.Conn, loop.InboxSize),
 		rbuf:     make([]byte, readSize),
-		ahead:    make([]byte, 2*readSize),
+		sched:    scheduler{ahead: make([]byte, 2*readSize)},
 	}
 	s.log, s.signals = signals.Attach(o.Log)
 	s.process = report.NewProcess(s.cfg, &s.loop, string(replication.NewReplID()), o.Build)
@@ -318,8 +313,10 @@ func (s *Server) initComponents(o *Options) {
 	s.code, s.scripts.customValues.Host = extensions.New(scriptHost{s}, s.cfg, &s.log, &s.loop), scriptHost{s}
 	s.initReplication()
 	s.node = node.New(nodeHost{s}, s.cfg, &s.log, &s.loop, s.space, s.repl)
+	s.shards = shards.New(s.cfg, &s.loop, s.space, s.node, s.transport.PeerDialer)
 	s.migrate = migrate.New(migrateHost{s}, &s.loop)
 	s.aof = appendonly.New(aofHost{s}, s.cfg, &s.log, &s.loop, s.repl)
+	s.requests = requestTimer{loop: &s.loop, repl: s.repl, aof: s.aof}
 	s.link = masterlink.New(linkHost{s}, s.cfg, &s.log, &s.loop, s.repl, s.aof, s.usableDatabases())
 	s.restores = restore.New(restoreHost{s}, s.cfg, &s.log, &s.loop, s.space, s.repl, s.aof, s.loads)
 	s.snap.Init(snapshotHost{s}, s.cfg, &s.log, &s.loop, s.space, s.repl, s.aof)
@@ -340,50 +337,6 @@ func (s *Server) initComponents(o *Options) {
 	s.replicator = replicator.New(replicatorHost{s}, s.cfg, &s.log, &s.loop, replicator.Parts{
 		Node: s.repl, Link: s.link, Gate: s.gate, NoLossMode: s.noLoss, Pauses: s.paused, Vitals: &s.heartbeats.vitals, Cluster: clusterNode})
 	s.shutdown = shutdown.New(shutdownHost{s}, s.cfg, &s.log, &s.loop, s.repl, s.paused, clusterNode)
-}
-
-// families returns the command table entries, grouped by family.
-func (s *Server) families() [][]command.Row {
-	return [][]command.Row{
-		command.StringCommands(),
-		command.BitmapCommands(),
-		command.HashCommands(),
-		command.StreamCommands(),
-		command.HyperLogLogCommands(),
-		command.GenericCommands(),
-		command.SortCommands(),
-		command.SetCommands(),
-		command.ZSetCommands(),
-		command.ListCommands(),
-		command.GeoCommands(),
-		command.ArrayCommands(),
-		command.JSONCommands(),
-		command.BloomCommands(),
-		command.CuckooCommands(),
-		command.CountsCommands(),
-		command.TopCommands(),
-		command.DigestCommands(),
-		command.SeriesCommands(),
-		command.VectorCommands(),
-		command.SuggestionCommands(),
-		command.OwnCommands(),
-		s.connectionCommands(),
-		s.clientCommands(),
-		s.transactionCommands(),
-		s.code.Commands(),
-		s.pubsubCommands(),
-		s.adminCommands(),
-		s.aclCommands(),
-		s.hotkeys.Commands(),
-		{{Name: "CLUSTER FANOUT", Run: s.cmdClusterFanout}},
-		s.persistenceCommands(),
-		s.restores.Commands(),
-		s.migrate.Commands(),
-		s.replicationCommands(),
-		s.acks.Commands(),
-		s.node.Commands(),
-		s.indexes.Commands(),
-	}
 }
 
 // Run listens, loads the dataset and serves until ctx is canceled or SHUTDOWN is called. It waits for

@@ -9,6 +9,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/text/bit"
 	"github.com/vedette-ha/vedette/server/codec"
 	"github.com/vedette-ha/vedette/server/command"
+	"github.com/vedette-ha/vedette/server/config"
 	"github.com/vedette-ha/vedette/server/internal/admission"
 	"github.com/vedette-ha/vedette/server/internal/pubsub"
 	"github.com/vedette-ha/vedette/server/internal/replicator"
@@ -42,36 +43,9 @@ func (s *Server) keyspaceOptions() keyspace.Options {
 // CONFIG SET calls it.
 func (s *Server) applyConfig() {
 	c := s.cfg
-	s.limits = resp.DefaultLimits()
-	s.limits.BulkMax = c.ProtoMaxBulkLen
-	s.limitsStream = s.limits
-	s.limitsStream.BulkMax = max(c.ProtoMaxBulkLen, resp.DefaultBulkMax)
-	s.limitsNoAuth = s.limits
-	s.limitsNoAuth.Unauthenticated = true
-	s.notify = c.NotifyKeyspaceEvents
-	s.opt = command.Options{
-		ProtoMaxBulkLen:   c.ProtoMaxBulkLen,
-		LazyUserDel:       c.LazyFreeUserDel,
-		LazyUserFlush:     c.LazyFreeUserFlush,
-		LazyServerDel:     c.LazyFreeServerDel,
-		LazyExpire:        c.LazyFreeExpire,
-		SkipChecksums:     s.debug.skipChecksums,
-		LFU:               c.MaxMemoryPolicy.LFU(),
-		LRM:               c.MaxMemoryPolicy.LRM(),
-		SharedIntegers:    c.MaxMemory == 0 || !c.MaxMemoryPolicy.LFU() && !c.MaxMemoryPolicy.LRU(),
-		Cluster:           c.ClusterEnabled,
-		NotifyOverwrites:  c.NotifyKeyspaceEvents&(command.Overwritten|command.TypeChanged) != 0,
-		NotifyFields:      c.NotifyKeyspaceEvents&pubsub.FieldClasses != 0,
-		StreamIdmpSeconds: c.StreamIdmpDuration,
-		StreamIdmpMaxSize: c.StreamIdmpMaxSize,
-		NotifyNew:         c.NotifyKeyspaceEvents&command.NewKey != 0,
-		RDBCompression:    c.RDBCompression,
-		ValkeyFieldTTLs:   c.ValkeyFieldTTLs,
-		HLLSparseMaxBytes: int(c.HLLSparseMaxBytes),
-		Defaults:          c.Defaults,
-		ListLarge:         s.debug.listLarge,
-		Limits:            s.valueLimits(),
-	}
+	s.limits = newProtocolLimits(c)
+	s.opt = commandOptions(c)
+	s.opt.SkipChecksums, s.opt.ListLarge = s.debug.skipChecksums, s.debug.listLarge
 	if c.MaxMemory > 0 {
 		s.opt.ValueLimit = s.valueLimit
 	}
@@ -115,8 +89,7 @@ func (s *Server) registerHooks() {
 }
 
 // valueLimits returns the size limits for compact encodings such as listpack and intset.
-func (s *Server) valueLimits() codec.Limits {
-	c := s.cfg
+func valueLimits(c *config.Config) codec.Limits {
 	return codec.Limits{
 		HashMaxEntries:     int(c.HashMaxListpackEntries),
 		HashMaxValue:       int(c.HashMaxListpackValue),
@@ -141,4 +114,43 @@ func (s *Server) applyOOMScore() error {
 		return errOOMScore
 	}
 	return nil
+}
+
+// commandOptions extracts the settings that commands read.
+func commandOptions(c *config.Config) command.Options {
+	return command.Options{
+		ProtoMaxBulkLen:   c.ProtoMaxBulkLen,
+		LazyUserDel:       c.LazyFreeUserDel,
+		LazyUserFlush:     c.LazyFreeUserFlush,
+		LazyServerDel:     c.LazyFreeServerDel,
+		LazyExpire:        c.LazyFreeExpire,
+		LFU:               c.MaxMemoryPolicy.LFU(),
+		LRM:               c.MaxMemoryPolicy.LRM(),
+		SharedIntegers:    c.MaxMemory == 0 || !c.MaxMemoryPolicy.LFU() && !c.MaxMemoryPolicy.LRU(),
+		Cluster:           c.ClusterEnabled,
+		NotifyOverwrites:  c.NotifyKeyspaceEvents&(command.Overwritten|command.TypeChanged) != 0,
+		NotifyFields:      c.NotifyKeyspaceEvents&pubsub.FieldClasses != 0,
+		StreamIdmpSeconds: c.StreamIdmpDuration,
+		StreamIdmpMaxSize: c.StreamIdmpMaxSize,
+		NotifyNew:         c.NotifyKeyspaceEvents&command.NewKey != 0,
+		RDBCompression:    c.RDBCompression,
+		ValkeyFieldTTLs:   c.ValkeyFieldTTLs,
+		HLLSparseMaxBytes: int(c.HLLSparseMaxBytes),
+		Defaults:          c.Defaults,
+		Limits:            valueLimits(c),
+	}
+}
+
+// protocolLimits holds the limits of the parser for each kind of sender.
+type protocolLimits struct {
+	client, unauthenticated resp.Limits
+	stream                  resp.Limits // for the master link and RDB aux fields, where receipts may exceed a client's limits
+}
+
+func newProtocolLimits(c *config.Config) (l protocolLimits) {
+	l.client = resp.DefaultLimits()
+	l.client.BulkMax = c.ProtoMaxBulkLen
+	l.stream, l.unauthenticated = l.client, l.client
+	l.stream.BulkMax, l.unauthenticated.Unauthenticated = max(c.ProtoMaxBulkLen, resp.DefaultBulkMax), true
+	return l
 }

@@ -66,10 +66,10 @@ func (c *session) deniedCategory(cmd *command.Command) string {
 // replyError replies with the error of a running command.
 func (s *Server) replyError(c *session, err error) {
 	reply := s.writeError(c, err)
-	if _, fromScript := err.(scriptError); fromScript || !signals.Counts(reply) {
-		c.noteApplicationError(reply, fromScript)
-	} else {
+	if _, fromScript := err.(scriptError); !fromScript && signals.Counts(reply) {
 		c.noteFailure(reply)
+	} else if c.ctx.Cmd != nil && c.isApplication() {
+		s.requests.failures.Error(c.ctx.Cmd, c.example, reply, fromScript)
 	}
 }
 
@@ -188,4 +188,14 @@ func (c *session) noteKill(victim *session) {
 	e := c.example()
 	e.Text = "CLIENT KILL disconnected an active client"
 	c.srv.signals.Record(info.SignalClientKill, info.SignalRefusal, e)
+}
+
+// isApplication reports whether c's failures are those of an application.
+func (c *session) isApplication() bool { return !c.control && c.conn != nil }
+
+// noteSilentFailure counts a call of cmd that has failed without an error reply.
+func (c *session) noteSilentFailure(cmd *command.Command, text string) {
+	if c.isApplication() {
+		c.srv.requests.failures.Silent(cmd, c.example, text)
+	}
 }

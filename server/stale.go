@@ -23,7 +23,7 @@ func (s *Server) refuseStaleReads(families [][]command.Row) [][]command.Row {
 				continue
 			}
 			rows[i].Run = func(ctx *command.Ctx) error {
-				if err := s.repl.CheckStale(replication.Reads, s.loop.Now()); err != nil {
+				if err := s.repl.Stale(replication.Reads, s.loop.Now()).Err(); err != nil {
 					return err
 				}
 				return row.Run(ctx)

@@ -10,8 +10,11 @@ import (
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/internal/symptoms"
 	"github.com/vedette-ha/vedette/replication"
+	"github.com/vedette-ha/vedette/server/appendonly"
 	"github.com/vedette-ha/vedette/server/command"
+	"github.com/vedette-ha/vedette/server/internal/outcomes"
 	"github.com/vedette-ha/vedette/server/internal/traffic"
+	"github.com/vedette-ha/vedette/server/loop"
 )
 
 // This file follows the requests that package traffic selects, from their arrival until their replies are
@@ -20,11 +23,14 @@ import (
 // requestTimer holds the state of request timing.
 type requestTimer struct {
 	traffic.Tracker
+	loop *loop.Loop
+	repl *replication.Node
+	aof  *appendonly.File
+
 	pending  []timedRequest
-	failing  failingCommands
+	failures outcomes.Failures
+	misses   outcomes.Misses
 	symptoms symptoms.Tracker
-	misses   traffic.MissRate
-	removal  info.Example // the sender of the latest flush; empty after an eviction
 
 	// pollDelay estimates how long this iteration's new input has waited in the kernel, and previousTurn is
 	// when the last iteration began.
@@ -33,12 +39,8 @@ type requestTimer struct {
 
 	rotatedAt    time.Duration
 	rotatedBytes uint64
-	// the totals at that time
-	scriptLoads, evicted uint64
-	lookups              command.Lookups
-
-	baselineAt time.Duration
-	probedAt   time.Duration // when a probe last appended to the replication stream
+	baselineAt   time.Duration
+	probedAt     time.Duration // when a probe last appended to the replication stream
 }
 
 // timedRequest is a sampled request whose reply has not been released.
@@ -109,26 +111,26 @@ func (t *requestTimer) follow(r timedRequest) {
 	}
 }
 
-// advanceTimedRequests runs at the end of an iteration, at now.
-func (s *Server) advanceTimedRequests(now time.Duration) {
-	t, kept := &s.requests, 0
+// advance runs at the end of an iteration, at now.
+func (t *requestTimer) advance(now time.Duration) {
+	kept := 0
 	for i := range t.pending {
 		r := &t.pending[i]
 		released := r.isReleased()
-		if s.charge(r, now, released); !r.awaits.held {
-			r.offset = s.repl.Stream().Offset()
+		if t.charge(r, now, released); !r.awaits.held {
+			r.offset = t.repl.Stream().Offset()
 		}
 		switch c := r.c; {
 		case !released:
-			r.awaits = waitState{held: true, disk: s.aof.Safe().Before(c.hold.Await().Place), replica: r.awaits.replica}
+			r.awaits = waitState{held: true, disk: t.aof.Safe().Before(c.hold.Await().Place), replica: r.awaits.replica}
 			if !r.awaits.disk {
-				r.awaits.replica = s.repl.SlowestMember()
+				r.awaits.replica = t.repl.SlowestMember()
 			}
 			t.pending[kept], kept = *r, kept+1
 			continue
 		case !c.closed && r.Kind == info.Write && now-t.baselineAt >= baselineInterval:
 			t.baselineAt = now
-			s.noteBaselines(r)
+			t.noteBaselines(r)
 		}
 		if !r.probe {
 			r.Replica = replicaAddr(r.awaits.replica)
@@ -143,17 +145,17 @@ func (s *Server) advanceTimedRequests(now time.Duration) {
 const baselineInterval = 500 * time.Millisecond
 
 // noteBaselines learns from a finished write or probe how fast the disk and the replicas can be.
-func (s *Server) noteBaselines(r *timedRequest) {
+func (t *requestTimer) noteBaselines(r *timedRequest) {
 	if r.Terms.Disk > 0 {
-		s.requests.Baseline(info.StallDisk, r.Terms.Disk)
+		t.Baseline(info.StallDisk, r.Terms.Disk)
 	}
 	if !r.awaits.held {
 		return
 	}
-	s.requests.Baseline(info.CauseReplica, r.Terms.Total())
-	for _, replica := range s.repl.Replicas() {
+	t.Baseline(info.CauseReplica, r.Terms.Total())
+	for _, replica := range t.repl.Replicas() {
 		if replica.AckOffset() >= r.offset {
-			s.requests.Baseline(info.CauseReplica+replicaAddr(replica), r.Terms.Total())
+			t.Baseline(info.CauseReplica+replicaAddr(replica), r.Terms.Total())
 		}
 	}
 }
@@ -166,7 +168,7 @@ func (r *timedRequest) isReleased() bool {
 
 // charge adds the time since r.at to the term that r has waited for. The event loop ends a wait only after
 // its other work, so that part of the last iteration is queueing.
-func (s *Server) charge(r *timedRequest, now time.Duration, released bool) {
+func (t *requestTimer) charge(r *timedRequest, now time.Duration, released bool) {
 	rest := now - r.at
 	r.at = now
 	take := func(term *time.Duration, d time.Duration) {
@@ -174,13 +176,13 @@ func (s *Server) charge(r *timedRequest, now time.Duration, released bool) {
 		*term, rest = *term+d, rest-d
 	}
 	if !r.awaits.held || r.awaits.disk {
-		take(&r.Terms.Disk, s.requests.diskTime)
+		take(&r.Terms.Disk, t.diskTime)
 	}
 	switch {
 	case !r.awaits.held:
 		take(&r.Terms.Queue, rest)
 	case released:
-		take(&r.Terms.Queue, now-s.loop.TurnMono-s.requests.diskTime)
+		take(&r.Terms.Queue, now-t.loop.TurnMono-t.diskTime)
 	}
 	if r.awaits.disk {
 		take(&r.Terms.Disk, rest)
@@ -198,7 +200,7 @@ func replicaAddr(r *replication.Replica) string {
 
 // countError counts an error reply to c's request, but not one inside its transaction or script.
 func (c *session) countError() {
-	if s := c.srv; !c.control && s.effects.depth <= 1 && c.conn != nil {
+	if s := c.srv; c.isApplication() && s.effects.depth <= 1 {
 		kind := info.OtherRequest
 		if c.lastCmd != nil {
 			kind = requestKind(c.lastCmd, false)
@@ -243,29 +245,8 @@ func (s *Server) rotateTraffic() {
 	t, bytes := &s.requests, s.stats.NetIn+s.stats.NetOut
 	t.Rotate(s.loop.TurnMono-t.rotatedAt, bytes-min(t.rotatedBytes, bytes))
 	t.rotatedAt, t.rotatedBytes = s.loop.TurnMono, bytes
-	s.recordFailingCommands()
-	s.recordMisses()
+	t.failures.Rotate(s.signals, s.table, s.changeLog.HasRemoval())
+	t.misses.Rotate(s.signals, s.stats.Lookups, s.stats.Evicted)
 	s.recordSymptoms()
 	s.recordFanOut()
-}
-
-// recordMisses ends a period. Eviction is the normal work of a cache, unless most lookups miss or the miss rate jumps.
-func (s *Server) recordMisses() {
-	t, evicted := &s.requests, uint64(s.stats.Evicted)
-	if s.stats.Lookups.Hits < t.lookups.Hits || s.stats.Lookups.Misses < t.lookups.Misses { // CONFIG RESETSTAT
-		t.lookups = command.Lookups{}
-	}
-	hits, misses := s.stats.Lookups.Hits-t.lookups.Hits, s.stats.Lookups.Misses-t.lookups.Misses
-	if evicted > t.evicted {
-		t.removal = info.Example{}
-		if t.misses.NoteRemoval(); misses > hits {
-			s.signals.Record(info.SignalEviction, info.SignalProbe, info.Example{Text: fmt.Sprintf("%d of %d lookups missed", misses, hits+misses)})
-		}
-	}
-	if usual, jumped := t.misses.Rotate(float64(hits), float64(misses)); jumped {
-		e := t.removal
-		e.Text = fmt.Sprintf("%d %% of lookups miss, up from %.0f %%", 100*misses/(hits+misses), 100*usual)
-		s.signals.Record(info.SignalMissRate, info.SignalProbe, e)
-	}
-	t.evicted, t.lookups = evicted, s.stats.Lookups
 }

@@ -131,7 +131,8 @@ func importsAssembler(importer, imported string) bool {
 
 func importsImpure(importer, imported string) bool {
 	parsesAddresses := imported == "net" && packageSet("./internal/diagnosis ./internal/topology").has(importer)
-	return decisions.has(importer) && !(decisions + pureLibraries).has(imported) && !parsesAddresses
+	namesFlagsAndReplies := importer == "./server/internal/admission" && packageSet("./internal/frontend ./internal/resp").has(imported)
+	return decisions.has(importer) && !(decisions + pureLibraries).has(imported) && !parsesAddresses && !namesFlagsAndReplies
 }
 
 func escapesConfinement(importer, imported string) bool {

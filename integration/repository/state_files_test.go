@@ -47,8 +47,8 @@ func fileWriters() map[string]string {
 		"server/persist/aof/fs.go:Disk.Rename":                  aof,
 		"server/persist/file.go:ReplaceFile":                    "deprecated and unused",
 		"server/persist/file.go:SaveFile":                       rdb,
-		"server/snapshot.go:saveFile":                           rdb,
-		"server/snapshot.go:snapshotJob.producer":               rdb,
+		"server/internal/snapshot/encode.go:saveFile":           rdb,
+		"server/internal/snapshot/job.go:job.producer":          rdb,
 	}
 }
 

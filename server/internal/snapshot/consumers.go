@@ -84,7 +84,7 @@ func (m *Manager) SaveRDB(path string, done func(error)) {
 
 // ExportSlots writes the keys of some slots to w, as commands. ended receives the result.
 func (m *Manager) ExportSlots(slots []int, w io.Writer) (ended <-chan error, cancel func(), err error) {
-	if err := m.repl.CheckStale(replication.Slots, m.loop.Now()); err != nil {
+	if err := m.repl.Stale(replication.Slots, m.loop.Now()).Err(); err != nil {
 		return nil, nil, err
 	}
 	j, err := m.begin()

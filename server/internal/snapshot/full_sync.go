@@ -22,7 +22,7 @@ func (m *Manager) StartSync(sy *replication.Sync) error {
 	}
 	j := m.job
 	if j == nil {
-		err := m.repl.CheckStale(replication.FullSyncs, m.loop.Now())
+		err := m.repl.Stale(replication.FullSyncs, m.loop.Now()).Err()
 		if err != nil {
 			return err
 		}

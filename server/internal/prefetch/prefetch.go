@@ -1,4 +1,6 @@
-package server
+// Package prefetch loads the entries that the next commands will probably access into the CPU cache, so that
+// their cache misses overlap. It guesses from unparsed input, and a wrong guess only costs time.
+package prefetch
 
 import (
 	"github.com/vedette-ha/vedette/internal/resp"
@@ -6,26 +8,55 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace"
 )
 
-// prefetch loads the entries needed by the next pipelined commands into the CPU cache. It returns the
+// Prefetcher holds scratch space. The zero value is ready for use.
+type Prefetcher struct {
+	sink     byte // keeps the loads from being optimized away
+	elements [keyspace.WarmMax][]byte
+}
+
+// Batch collects the first key of up to keyspace.WarmMax clients.
+type Batch struct {
+	keys [keyspace.WarmMax][]byte
+	db   *keyspace.DB
+	n    int
+}
+
+// Add adds the key of the first command in input, unless it is in another database than the earlier ones.
+func (b *Batch) Add(db *keyspace.DB, input []byte) {
+	if args, used := resp.Peek(input); used > 0 && (b.db == nil || b.db == db) {
+		key := likelyKey(args)
+		b.db, b.keys[b.n] = db, key[:min(len(key), maxPrefetchKeyLen)]
+		b.n++
+	}
+}
+
+// Load loads the entries of a batch.
+func (p *Prefetcher) Load(b *Batch) {
+	if b.n > 1 && b.db.Len() >= minPrefetchKeys {
+		p.sink ^= b.db.Warm(b.keys[:b.n])
+	}
+}
+
+// Pipeline loads the entries needed by the next pipelined commands into the CPU cache. It returns the
 // number of commands covered, after which it should be called again.
-func (c *session) prefetch(buf []byte) (n int) {
+func (p *Prefetcher) Pipeline(space *keyspace.Space, db *keyspace.DB, buf []byte) (n int) {
 	args, used := resp.Peek(buf)
 	if used == 0 {
 		return 1
 	}
-	db, first := c.ctx.DB, args[0]
+	first := args[0]
 	many, sameKey := db.Len() >= minPrefetchKeys, nextHasKey(buf[used:], first)
 	n = keyspace.WarmMax
 	if many && !sameKey {
-		n = c.prefetchKeys(buf) // before the lookup below, so that the cache misses overlap
+		n = p.prefetchKeys(db, buf) // before the lookup below, so that the cache misses overlap
 	}
 	large, isLarge := db.Warmer(first[:min(len(first), maxPrefetchKeyLen)])
 	switch {
 	case isLarge:
-		n = c.prefetchElements(large, buf)
+		n = p.prefetchElements(space, large, buf)
 	// A small collection needs no element prefetch: the first command brings it into the CPU cache.
 	case many && sameKey && large == nil:
-		n = c.prefetchKeys(buf)
+		n = p.prefetchKeys(db, buf)
 	}
 	return n
 }
@@ -37,7 +68,7 @@ func nextHasKey(buf, key []byte) bool {
 }
 
 // prefetchKeys prefetches the keys of the next commands in buf and returns their number.
-func (c *session) prefetchKeys(buf []byte) (n int) {
+func (p *Prefetcher) prefetchKeys(db *keyspace.DB, buf []byte) (n int) {
 	var keys [keyspace.WarmMax][]byte
 	for n < len(keys) {
 		args, used := resp.Peek(buf)
@@ -49,14 +80,14 @@ func (c *session) prefetchKeys(buf []byte) (n int) {
 		n++
 		buf = buf[used:]
 	}
-	c.srv.prefetchSink ^= c.ctx.DB.Warm(keys[:n])
+	p.sink ^= db.Warm(keys[:n])
 	return n
 }
 
 // prefetchElements prefetches collection elements for the commands in buf that use the same large
 // collection as the first.
-func (c *session) prefetchElements(large keyspace.Warmer, buf []byte) (n int) {
-	elements := c.srv.elements[:0]
+func (p *Prefetcher) prefetchElements(space *keyspace.Space, large keyspace.Warmer, buf []byte) (n int) {
+	elements := p.elements[:0]
 	var first []byte
 	for ; n < keyspace.WarmMax; n++ {
 		args, used := resp.Peek(buf)
@@ -73,48 +104,12 @@ func (c *session) prefetchElements(large keyspace.Warmer, buf []byte) (n int) {
 		buf = buf[used:]
 	}
 	if drawn, ok := large.(keyspace.DrawWarmer); ok && elements[0] == nil { // random access, as in SPOP
-		c.srv.prefetchSink ^= drawn.WarmDraws(c.srv.space.Draws(), len(elements))
+		p.sink ^= drawn.WarmDraws(space.Draws(), len(elements))
 	} else {
-		c.srv.prefetchSink ^= large.Warm(elements)
+		p.sink ^= large.Warm(elements)
 	}
 	clear(elements)
 	return n
-}
-
-// readAhead reads from a batch of clients before executing any of their commands, and prefetches the
-// key of each client's first command.
-func (s *Server) readAhead(batch []*session) {
-	var (
-		keys [keyspace.WarmMax][]byte
-		db   *keyspace.DB
-		n    int
-	)
-	free := s.ahead
-	for _, c := range batch {
-		if !c.turn.readable || !c.readsAhead() || len(free) < readSize {
-			continue
-		}
-		size, err := c.conn.Read(free[:readSize])
-		if err != nil {
-			continue // readFrom will get the same error
-		}
-		c.ahead, free = free[:size], free[size:]
-		args, used := resp.Peek(c.ahead)
-		if used > 0 && (db == nil || db == c.ctx.DB) {
-			key := likelyKey(args)
-			db, keys[n] = c.ctx.DB, key[:min(len(key), maxPrefetchKeyLen)]
-			n++
-		}
-	}
-	if n > 1 && db.Len() >= minPrefetchKeys {
-		s.prefetchSink ^= db.Warm(keys[:n])
-	}
-}
-
-// readsAhead reports whether the session's next input starts a new command that will run in this batch.
-// The master link is excluded because another client's command can block it.
-func (c *session) readsAhead() bool {
-	return !c.closed && c.ahead == nil && len(c.in) == 0 && !c.isBlocked() && !c.readPaused && c.masterLink == nil && !c.isMigrationSource()
 }
 
 // likelyKey guesses which argument is the key: the third for EVALSHA, otherwise the first.

@@ -1,17 +1,19 @@
-package server
+// Package redact removes secrets and user data from what the data server logs or shows to other clients.
+package redact
 
 import (
 	"strings"
 
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/command"
+	"github.com/vedette-ha/vedette/server/config"
 )
 
 // redacted replaces secrets in logs and MONITOR output.
 var redacted = []byte("(redacted)")
 
-// redactArgs returns args with passwords redacted, for the slow log and MONITOR.
-func (s *Server) redactArgs(cmd *command.Command, args [][]byte) [][]byte {
+// Args returns args with passwords redacted, for the slow log and MONITOR.
+func Args(cfg *config.Config, cmd *command.Command, args [][]byte) [][]byte {
 	switch cmd.Name {
 	case "AUTH":
 		return hide(args, func(i int) bool { return i > 0 })
@@ -27,7 +29,7 @@ func (s *Server) redactArgs(cmd *command.Command, args [][]byte) [][]byte {
 				i > 7 && resp.Is(args[i-2], "AUTH2"))
 		})
 	case "CONFIG SET":
-		return hide(args, func(i int) bool { return i > 2 && i%2 == 1 && s.cfg.Secret(string(args[i-1])) })
+		return hide(args, func(i int) bool { return i > 2 && i%2 == 1 && cfg.Secret(string(args[i-1])) })
 	}
 	return args
 }
@@ -43,10 +45,10 @@ func hide(args [][]byte, secret func(i int) bool) [][]byte {
 	return out
 }
 
-// forLog prepares err for logging. With hide-user-data-from-log it redacts quoted text, which may
+// Error prepares err for logging. With hide-user-data-from-log it redacts quoted text, which may
 // contain keys, values or arguments.
-func (s *Server) forLog(err error) error {
-	if err == nil || !s.cfg.HideUserDataFromLog {
+func Error(cfg *config.Config, err error) error {
+	if err == nil || !cfg.HideUserDataFromLog {
 		return err
 	}
 	return redactedError{err}
