@@ -49,7 +49,7 @@ type testSentinel struct {
 
 const testDownAfter = time.Second
 
-// withEnv runs f once the sentinel cluster has formed and discovered all replicas.
+// withEnv runs f once the sentinels have settled.
 func withEnv(t *testing.T, f func(w *testEnv)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
@@ -72,14 +72,34 @@ func withEnv(t *testing.T, f func(w *testEnv)) {
 				node.kill()
 			}
 		}()
-		w.await(10*time.Second, "bootstrap and discovery", func() bool {
-			return !slices.ContainsFunc(w.sentinels, func(s *testSentinel) bool {
-				m := s.master()
-				return m["num-slaves"] != "2" || m["num-other-sentinels"] != "2" || !s.s.quorum.Status().Formed || s.voters() != 3
-			})
-		})
+		w.settle()
 		f(w)
 	})
+}
+
+// settle waits until all sentinels are voters with the same leader and commit index, know each other's versions, and
+// have heard from every data node and peer.
+func (w *testEnv) settle() {
+	w.t.Helper()
+	w.await(10*time.Second, "the sentinels to settle", func() bool {
+		first := w.sentinels[0].s.quorum.Status()
+		return !slices.ContainsFunc(w.sentinels, func(x *testSentinel) bool {
+			m, st := x.master(), x.s.quorum.Status()
+			agrees := st.Formed && !st.Mixed && st.Leader != "" && st.Leader == first.Leader && st.Commit == first.Commit
+			return !agrees || x.voters() != 3 || m["num-slaves"] != "2" || m["num-other-sentinels"] != "2" || !x.linksAreUp()
+		})
+	})
+}
+
+// linksAreUp reports whether every node responds, and every data node has replied to INFO.
+func (x *testSentinel) linksAreUp() bool {
+	up := true
+	_ = x.s.do(context.Background(), func(lp *loop) {
+		for node, n := range lp.links {
+			up = up && n.responsive && (node.IsSentinel() || n.parsedInfo.Known())
+		}
+	})
+	return up
 }
 
 // voters returns the number of Raft voters known to this sentinel.

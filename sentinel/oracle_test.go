@@ -189,12 +189,12 @@ func infoNames(v resp.Value) (names []string) {
 	return names
 }
 
-// waitFor polls ok for up to a minute of real time, since external processes cannot use virtual time.
+// waitFor polls ok in real time, since external processes cannot use virtual time.
 func waitFor(t *testing.T, what string, ok func() bool) {
 	t.Helper()
 	for deadline := time.Now().Add(hang.Timeout); !ok(); time.Sleep(10 * time.Millisecond) {
 		if time.Now().After(deadline) {
-			t.Fatalf("no %s after a minute", what)
+			t.Fatalf("timed out waiting for %s", what)
 		}
 	}
 }

@@ -14,7 +14,7 @@ func TestRelaysAreBounded(t *testing.T) {
 		x.kill()
 		x.tune = func(c *Config) { c.MaxClients = 40 }
 		x.start()
-		time.Sleep(2 * time.Second)
+		w.settle()
 		relay := func() (*client.Conn, error) {
 			c, _ := connectFakeProxy(w)
 			w.t.Cleanup(func() { c.Close() })

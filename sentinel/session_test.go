@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/failover"
-
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
@@ -212,7 +211,7 @@ func TestIdleClients(t *testing.T) {
 		x.kill()
 		x.tune = func(c *Config) { c.IdleTimeout = 2 * time.Second }
 		x.start()
-		time.Sleep(5 * time.Second)
+		w.settle()
 		idle, busy, listener := w.dial(x), w.dial(x), w.dial(x)
 		listener.roundTrip("SUBSCRIBE +a\r\n", "*3\r\n$9\r\nsubscribe\r\n$2\r\n+a\r\n:1\r\n")
 		idle.roundTrip("PING\r\n", "+PONG\r\n")

@@ -261,6 +261,7 @@ func TestHighestConfigEpochWins(t *testing.T) {
 		b.startAll()
 		b.announceAll()
 		b.await(5*time.Second, "formed", func() bool { return formed(b.nodes...) })
+		b.settle(b.nodes...)
 		for _, n := range b.nodes {
 			_, state := n.q.raft.current()
 			m := state.Clone().Master("m")

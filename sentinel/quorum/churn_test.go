@@ -37,6 +37,7 @@ func (b *testCluster) formAll() string {
 	if reason := b.checkCommits("first"); reason != "" {
 		b.t.Fatal(reason)
 	}
+	b.settle(b.nodes...)
 	return b.nodes[0].q.Status().Cluster
 }
 
@@ -50,7 +51,7 @@ func (b *testCluster) wantConverged(cluster string) {
 	if reason := b.checkCommits("last"); reason != "" {
 		b.t.Fatal(reason)
 	}
-	time.Sleep(time.Second)
+	b.settle(b.nodes...)
 	for _, n := range b.nodes {
 		if cluster != "" && n.q.Status().Cluster != cluster {
 			b.t.Errorf("sentinel %d is in a new cluster", n.n)

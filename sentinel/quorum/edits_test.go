@@ -13,7 +13,6 @@ import (
 func TestOperatorEditsReachAll(t *testing.T) {
 	simulate(t, 3, 2, func(t *testing.T, b *testCluster) {
 		b.formThree()
-		time.Sleep(time.Second)
 		change := failover.Command{At: time.Now(), Body: failover.Set{Name: "m",
 			Edits: []failover.Edit{{Option: "failover-timeout", Values: []string{"60000"}}}}}
 		if _, err := b.nodes[0].q.Propose(t.Context(), change); err != nil {
@@ -46,7 +45,6 @@ func TestOperatorEditsReachAll(t *testing.T) {
 func TestNewMasterIsKnownElsewhere(t *testing.T) {
 	simulate(t, 3, 2, func(t *testing.T, b *testCluster) {
 		b.formThree()
-		time.Sleep(time.Second)
 		n := b.nodes[1]
 		n.kill()
 		add := failover.Command{At: time.Now(), Body: failover.Monitor{Name: "x", Addr: failover.Addr{Host: "10.0.1.8", Port: 1}, Settings: failover.DefaultSettings(2)}}
@@ -76,7 +74,7 @@ func TestRemovalNeedsMajorityOfFiles(t *testing.T) {
 		if _, err := b.nodes[0].q.Propose(t.Context(), add); err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(time.Second)
+		b.settle(b.nodes...)
 		state := func(n *testNode) *failover.Agreed {
 			_, state := n.q.raft.current()
 			return state.Clone()
@@ -116,7 +114,6 @@ func TestRemovalNeedsMajorityOfFiles(t *testing.T) {
 func TestEmptyFileRemovesNothing(t *testing.T) {
 	simulate(t, 3, 2, func(t *testing.T, b *testCluster) {
 		b.formThree()
-		time.Sleep(time.Second)
 		n := b.nodes[1]
 		for quorum := 3; quorum > 1; quorum-- { // simulate two rewrites of sentinel.conf
 			if err := n.q.SaveDirectives(DirectivesOf(fileState("m", quorum, 0))); err != nil {
@@ -171,7 +168,6 @@ func TestEditWaitsForThePeersVersions(t *testing.T) {
 	for option, value := range map[string]string{"fast-detection": "yes", "prefer-zones": "a"} {
 		simulate(t, 3, 2, func(t *testing.T, b *testCluster) {
 			b.formThree()
-			time.Sleep(time.Second)
 			n, edit := b.nodes[1], failover.Edit{Option: option, Values: []string{value}}
 			n.kill()
 			b.addLatency()
@@ -192,7 +188,6 @@ func TestEditWaitsForThePeersVersions(t *testing.T) {
 func TestOlderVersionReplaysTheOptionsThatItKnows(t *testing.T) {
 	simulate(t, 3, 2, func(t *testing.T, b *testCluster) {
 		b.formThree()
-		time.Sleep(time.Second)
 		var edits []failover.Edit
 		for pair := range strings.SplitSeq("fast-detection yes,no-loss yes,disk-down-after-milliseconds 900,quorum 3,fast-detection auto", ",") {
 			option, value, _ := strings.Cut(pair, " ")
@@ -202,7 +197,7 @@ func TestOlderVersionReplaysTheOptionsThatItKnows(t *testing.T) {
 		if r, err := n.q.Propose(t.Context(), failover.Command{Body: failover.Set{Name: "m", Edits: edits}}); err != nil || !r.OK() {
 			t.Fatal(r, err)
 		}
-		time.Sleep(time.Second)
+		b.settle(b.nodes...)
 		older := fileState("m", 2, 0)
 		for _, c := range n.delivered() {
 			if set, ok := c.Command.Body.(failover.Set); ok {

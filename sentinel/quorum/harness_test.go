@@ -321,6 +321,20 @@ func formed(nodes ...*testNode) bool {
 	return true
 }
 
+// settle waits until the nodes are formed, follow one leader, have applied the same entries and know each other's
+// feature levels.
+func (b *testCluster) settle(nodes ...*testNode) {
+	b.t.Helper()
+	applied := func(n *testNode) uint64 { _, state := n.q.raft.current(); return state.Index() }
+	b.await(10*time.Second, "the cluster to settle", func() bool {
+		synctest.Wait()
+		return formed(nodes...) && !slices.ContainsFunc(nodes, func(n *testNode) bool {
+			st := n.q.Status()
+			return st.Mixed || st.Leader != nodes[0].q.Status().Leader || applied(n) != applied(nodes[0])
+		})
+	})
+}
+
 func (b *testCluster) leader() *testNode {
 	for _, n := range b.nodes {
 		if n.q != nil && n.q.Status().Leading {

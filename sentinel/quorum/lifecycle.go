@@ -16,7 +16,7 @@ import (
 )
 
 // lifecycle is the membership loop. It takes this sentinel into and out of clusters, and schedules the periodic work
-// of the other components, none of which refers to it.
+// of the other components.
 type lifecycle struct {
 	wakeups
 	store        *raftstore.Store

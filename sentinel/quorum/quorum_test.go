@@ -18,12 +18,13 @@ import (
 	"github.com/vedette-ha/vedette/sentinel/internal/raftstore"
 )
 
-// formThree starts three sentinels and waits until they are one cluster.
+// formThree starts three sentinels and waits until they have settled as one cluster.
 func (b *testCluster) formThree() {
 	b.t.Helper()
 	b.startAll()
 	b.announceAll()
 	b.await(3*time.Second, "formed", func() bool { return formed(b.nodes...) })
+	b.settle(b.nodes...)
 }
 
 // follower returns any running sentinel other than the leader.
@@ -376,7 +377,7 @@ func TestCommitsAreOrdered(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		time.Sleep(time.Second)
+		b.settle(b.nodes...)
 		var want []string
 		for _, n := range b.nodes {
 			var got []string

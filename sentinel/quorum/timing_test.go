@@ -80,7 +80,7 @@ func TestLeaderCrashesBeforeItsWrite(t *testing.T) {
 		old.disk.SetDelay(0)
 		old.start()
 		b.awaitCommit(old, 10*time.Second)
-		time.Sleep(time.Second)
+		b.settle(b.nodes...)
 		for _, n := range b.nodes {
 			if !slices.Equal(n.names(), []string{"early", "first", "m", "new"}) {
 				t.Errorf("%d has %v", n.n, n.names())
