@@ -41,7 +41,7 @@ const (
 	operatorTools packageSet = ` ./internal/admin/... ./internal/reference/... ./internal/drill/... ./internal/platform/child `
 	// decisions are the state machines and rules, which the simulator and the replay run deterministically.
 	decisions packageSet = ` ./failover/... -./failover/internal/model/... ./server/cluster ./server/internal/admission
-		./sentinel/internal/membership ./backup/internal/catalog ./internal/cutover ./internal/desired ./internal/diagnosis
+		./sentinel/internal/membership ./sentinel/internal/featurelevel ./backup/internal/catalog ./internal/cutover ./internal/desired ./internal/diagnosis
 		./internal/topology ./internal/lineage `
 	// pureLibraries need no I/O or synchronization. failpoint is a no-op without its build tag.
 	pureLibraries packageSet = ` bytes cmp container/heap crypto/sha256 encoding/base64 encoding/hex encoding/json errors fmt iter
