@@ -13,15 +13,17 @@ func TestFrozenOffset(t *testing.T) {
 	w.proposedSet()
 	w.commitProposal(1, 1)
 	w.stream.AppendEffect(0, make([]byte, 2*minAnnouncedBytes))
+	confirmed := w.stream.Offset()
+	w.ackTo(r, confirmed)
+	w.stream.AppendEffect(0, []byte("write"))
 	before := w.stream.Offset()
-	w.ackTo(r, before)
 
 	frozen = true
 	w.advance(w.conf.PingPeriod + 2*time.Second)
 	w.RenewLease(w.now)
 	w.RequestAcks()
 	r = w.connectSyncedReplica(2, "aa")
-	if w.Turn(w.now); w.stream.Offset() != before || w.Confirmed() != 0 {
+	if w.Turn(w.now); w.stream.Offset() != before || w.Confirmed() != confirmed {
 		t.Fatalf("the offset went from %d to %d, and %d is confirmed", before, w.stream.Offset(), w.Confirmed())
 	}
 	frozen = false
