@@ -44,14 +44,14 @@ func (s backupStep) benchCase(mb int) benchCase {
 }
 
 // parseBackupSizes parses the flag -backup-mb.
-func (o *options) parseBackupSizes(list string) error {
-	o.backupMB = nil
+func parseSizes(sizes *[]int, list string) error {
+	*sizes = nil
 	for text := range strings.SplitSeq(list, ",") {
 		mb, err := strconv.Atoi(text)
 		if err != nil || mb < 1 {
 			return fmt.Errorf("%q is not a positive number", text)
 		}
-		o.backupMB = append(o.backupMB, mb)
+		*sizes = append(*sizes, mb)
 	}
 	return nil
 }

@@ -26,12 +26,12 @@ type application struct {
 }
 
 // startApplication starts the clients. Each waits for interval between two writes.
-func startApplication(ctx context.Context, connect func() *redis.Client, interval time.Duration) *application {
+func startApplication(ctx context.Context, keyPrefix string, connect func() *redis.Client, interval time.Duration) *application {
 	var stopped atomic.Bool
 	var running sync.WaitGroup
 	a := &application{}
 	for i := range faultClients {
-		w := &defaultWriter{writer: writer{prefix: fmt.Sprint("writer", i), client: connect()}, timedOut: map[int]timedOutWrite{}}
+		w := &defaultWriter{writer: writer{prefix: fmt.Sprint(keyPrefix, i), client: connect()}, timedOut: map[int]timedOutWrite{}}
 		a.writers = append(a.writers, w)
 		running.Go(func() { w.run(ctx, interval, &stopped) })
 	}

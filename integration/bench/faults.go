@@ -20,7 +20,7 @@ type faultOptions struct {
 }
 
 func (o *faultOptions) register(fs *flag.FlagSet) {
-	fs.BoolVar(&o.noRedis, "no-redis", false, "measure only Vedette in the faults suite")
+	fs.BoolVar(&o.noRedis, "no-redis", false, "measure only Vedette in the faults and recovery suites")
 	fs.DurationVar(&o.giveUp, "give-up", 30*time.Second, "how long the faults suite waits for writes to resume")
 	fs.DurationVar(&o.soak, "soak", 30*time.Minute, "duration of the soak suite")
 	fs.BoolVar(&o.idleBurners, "idle-burners", false, "give the soak suite's CPU burners only idle time, for a host that has other work")
@@ -214,7 +214,7 @@ func (f siteFault) measure(ctx context.Context, b *bench, side, name string) (me
 	}
 	defer s.close()
 	writing, abort := context.WithCancel(ctx)
-	a := startApplication(writing, s.applicationClient, retryAfter)
+	a := startApplication(writing, "writer", s.applicationClient, retryAfter)
 	defer a.stop()
 	defer abort()
 	if err := f.prepare(ctx, s, a, name != f.name); err != nil {
@@ -282,7 +282,7 @@ func (f siteFault) awaitRecovery(ctx context.Context, s *site, a *application, i
 	m["normal_ms"] = milliseconds(max(0, a.lastDisturbed().Sub(injected)))
 	healed := time.Now()
 	s.network.Hosts[f.victim].AddFsyncDelay(-slowFsync)
-	if err := s.await(ctx, func() error { return s.checkReplicas(ctx, masterHost) }); err != nil {
+	if err := s.await(ctx, func() error { return s.checkReplicas(ctx, masterHost, 2) }); err != nil {
 		return err
 	}
 	m["return_ms"] = milliseconds(time.Since(healed))

@@ -47,9 +47,10 @@ type options struct {
 
 	keep bool // keep the servers' directories
 
-	backupMB  []int    // dataset sizes of the backup suite
-	proxyArgs []string // added to the command line of `vedette proxy` in the proxy suite
-	faults    faultOptions
+	backupMB   []int    // dataset sizes of the backup suite
+	recoveryMB []int    // likewise for the recovery suite
+	proxyArgs  []string // added to the command line of `vedette proxy` in the proxy suite
+	faults     faultOptions
 }
 
 // suite is a group of benchmark cases that produces one table.
@@ -70,7 +71,7 @@ type benchCase struct {
 
 // suites returns all suites in run order.
 func suites() []suite {
-	return []suite{faultsSuite(), soakSuite(), referenceSuite(), servingSuite(), coresSuite(), typesSuite(), scriptsSuite(), memorySuite(), typeMemorySuite(), stallsSuite(), largeSuite(), snapshotSuite(), fullSyncSuite(), importSuite(), aofSuite(),
+	return []suite{faultsSuite(), recoverySuite(), soakSuite(), referenceSuite(), servingSuite(), coresSuite(), typesSuite(), scriptsSuite(), memorySuite(), typeMemorySuite(), stallsSuite(), largeSuite(), snapshotSuite(), fullSyncSuite(), importSuite(), aofSuite(),
 		backupSuite(), failoverSuite(), noLossSuite(), readsSuite(), proxySuite(), clusterSuite(), shardsSuite(), idleClusterSuite(), migrationSuite(), sentinelsSuite(), tlsSuite(), modulesSuite(), searchSuite(), vectorsSuite()}
 }
 
@@ -85,7 +86,7 @@ func main() {
 }
 
 func run(ctx context.Context, args []string) error {
-	o := &options{backupMB: []int{500, 5000}}
+	o := &options{backupMB: []int{500, 5000}, recoveryMB: []int{200, 2000}}
 	fs := flag.NewFlagSet("bench", flag.ExitOnError)
 	fs.IntVar(&o.pairs, "pairs", 15, "number of interleaved pairs of runs per case")
 	fs.BoolVar(&o.quick, "quick", false, "use small sizes to test the harness; results are meaningless")
@@ -95,7 +96,8 @@ func run(ctx context.Context, args []string) error {
 	fs.StringVar(&o.out, "out", "bin/bench", "directory for the results")
 	fs.StringVar(&o.page, "write", "", "Markdown file in which to update the tables")
 	fs.StringVar(&o.only, "only", "", "run only the cases that match this regular expression")
-	fs.Func("backup-mb", "comma-separated dataset sizes of the backup suite, in MB (default 500,5000)", o.parseBackupSizes)
+	fs.Func("backup-mb", "comma-separated dataset sizes of the backup suite, in MB (default 500,5000)", func(s string) error { return parseSizes(&o.backupMB, s) })
+	fs.Func("recovery-mb", "likewise for the recovery suite (default 200,2000)", func(s string) error { return parseSizes(&o.recoveryMB, s) })
 	fs.Func("proxy-args", "options for vedette proxy in the proxy suite, such as --no-tunnels", func(s string) error { o.proxyArgs = strings.Fields(s); return nil })
 	fs.BoolVar(&o.keep, "keep", false, "keep the servers' directories and log files")
 	o.faults.register(fs)

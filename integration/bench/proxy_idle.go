@@ -96,7 +96,7 @@ func (f idleFault) measure(ctx context.Context, b *bench, n int) (metrics, error
 		return nil, err
 	}
 	writing, abort := context.WithCancel(ctx)
-	a := startApplication(writing, func() *redis.Client {
+	a := startApplication(writing, "writer", func() *redis.Client {
 		return redis.NewClient(&redis.Options{Addr: set.Proxy.Addr(), Password: set.Password()})
 	}, retryAfter)
 	defer a.stop()

@@ -173,7 +173,7 @@ func (s *site) start(ctx context.Context) error {
 		}
 	}
 	if s.side == redisSide { // its sentinels would discover late replicas only after ten seconds
-		if err := s.await(ctx, func() error { return s.checkReplicas(ctx, masterHost) }); err != nil {
+		if err := s.await(ctx, func() error { return s.checkReplicas(ctx, masterHost, 2) }); err != nil {
 			return err
 		}
 	}
@@ -200,6 +200,11 @@ func (s *site) start(ctx context.Context) error {
 func (s *site) await(ctx context.Context, check func() error, accepted ...error) error {
 	ctx, cancel := context.WithTimeout(ctx, siteTimeout)
 	defer cancel()
+	return poll(ctx, check, accepted...)
+}
+
+// poll is like site.await, but only ctx limits it.
+func poll(ctx context.Context, check func() error, accepted ...error) error {
 	for {
 		err := check()
 		if err == nil || slices.Contains(accepted, err) {
@@ -211,11 +216,11 @@ func (s *site) await(ctx context.Context, check func() error, accepted ...error)
 	}
 }
 
-// checkReplicas returns nil if both replicas are online and, with Vedette, in sync.
-func (s *site) checkReplicas(ctx context.Context, master int) error {
+// checkReplicas returns nil if that many replicas are online and, with Vedette, in sync.
+func (s *site) checkReplicas(ctx context.Context, master, replicas int) error {
 	want := map[string]string{vedetteSide: "copy=in", redisSide: "state=online"}[s.side]
 	v, err := s.server(ctx, master, "INFO", "replication")
-	if n := strings.Count(v.Text(), want); err == nil && n != 2 {
+	if n := strings.Count(v.Text(), want); err == nil && n != replicas {
 		return fmt.Errorf("replicas with %s: %d", want, n)
 	}
 	return err
@@ -241,7 +246,7 @@ func (s *site) checkReady(ctx context.Context) error {
 			return fmt.Errorf("sentinel %d: %w", i, err)
 		}
 	}
-	return s.checkReplicas(ctx, masterHost)
+	return s.checkReplicas(ctx, masterHost, 2)
 }
 
 func (s *site) server(ctx context.Context, host int, args ...any) (resp.Value, error) {

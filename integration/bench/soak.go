@@ -85,7 +85,7 @@ func runSoak(ctx context.Context, b *bench) error {
 		return err
 	}
 	defer s.close()
-	a := startApplication(ctx, s.applicationClient, soakWriteInterval)
+	a := startApplication(ctx, "writer", s.applicationClient, soakWriteInterval)
 	defer a.stop()
 	began := time.Now()
 	m, err := b.overload(ctx, s)
@@ -143,7 +143,7 @@ func (b *bench) measureLossyLink(ctx context.Context, leader int) (metrics, erro
 		return nil, err
 	}
 	defer s.close()
-	a := startApplication(ctx, s.applicationClient, soakWriteInterval)
+	a := startApplication(ctx, "writer", s.applicationClient, soakWriteInterval)
 	defer a.stop()
 	limited, cancel := context.WithTimeout(ctx, siteTimeout)
 	defer cancel()
@@ -158,7 +158,7 @@ func (b *bench) measureLossyLink(ctx context.Context, leader int) (metrics, erro
 	}
 	after, err := s.inSyncVersion(ctx)
 	ended := time.Now()
-	if err := errors.Join(err, heal(), s.await(ctx, func() error { return s.checkReplicas(ctx, masterHost) })); err != nil {
+	if err := errors.Join(err, heal(), s.await(ctx, func() error { return s.checkReplicas(ctx, masterHost, 2) })); err != nil {
 		return nil, err
 	}
 	m := metrics{"changes": after - before, "return_ms": milliseconds(time.Since(ended))}
