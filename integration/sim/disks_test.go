@@ -45,7 +45,11 @@ func (n *node) reboot() {
 		text, err := os.ReadFile(file)
 		n.c.must(err)
 		text = bytes.ReplaceAll(text, []byte("#REPL@"), []byte("#REPL@earlier-"))
+		text = bytes.ReplaceAll(text, []byte("#REPL@earlier-- "), []byte("#REPL@- ")) // a batch has no boot ID
 		if len(files) == 1 {
+			if bytes.Contains(text, []byte("#BATCH ")) {
+				text = fmt.Appendf(text, "#BATCH %d 100 1\r\n", len(text))
+			}
 			text = append(text, "*3\r\n$3\r\nSE"...) // a torn write
 		}
 		n.c.must(os.WriteFile(file, text, 0o644))

@@ -4,7 +4,8 @@
 //
 // An appender is a cursor in the replication stream that feeds the current incremental file. It omits
 // PING and GETACK, adds the local writes of a writable replica, and starts each file with a SELECT.
-// Annotations in the file record the replication offset (aof.StreamPos).
+// Annotations in the file record the replication offset (aof.StreamPos). With appendfsync always, each
+// write that ends with one is a checksummed batch, so that the offset is valid after a power failure.
 //
 // A rewrite starts a snapshot and a new incremental file, with its own appender, in the same event-loop
 // iteration. Writes go to both incremental files until the snapshot is complete; a new manifest then

@@ -84,6 +84,7 @@ type appender struct {
 	closed        bool
 	lastTimestamp int64              // last timestamp annotation, in Unix seconds
 	annotatedID   replication.ReplID // ID in the last offset annotation, or ""
+	batched       bool               // the last offset annotation was made for a checksummed batch
 	offsetDirty   bool               // an offset annotation is due; see annotateOffset
 	annotatedAt   time.Duration      // when the last one was made, relative to server start
 
@@ -294,6 +295,8 @@ func (a *File) write(t *appender) {
 		return
 	case t.buf.Len() == 0:
 		return
+	case t != a.active && t.batched && a.publishing(): // a listed file may have only one unsynced batch
+		return
 	case !fitsInline(&t.buf) || t.syncing: // a concurrent fsync can block the write
 		a.start(a.newWriteJob(t, false))
 		return
@@ -301,6 +304,7 @@ func (a *File) write(t *appender) {
 	start := a.loop.Mono()
 	op := diskwait.Op{Began: start, Awaited: true}
 	a.Ops.Begin(op)
+	t.prepareWrite()
 	err := a.inlineWriter(t.log)(t.buf.Tail)
 	if a.Ops.End(op); err != nil {
 		a.writeFailed(t, err)

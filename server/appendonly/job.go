@@ -47,6 +47,7 @@ func (a *File) start(j *job) {
 	}
 	if j.exclusive {
 		t.writing, t.inFlight = true, j.write.Len()
+		t.prepareWrite()
 	} else {
 		t.syncing = true
 	}

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/replication"
+	"github.com/vedette-ha/vedette/server/config"
 	"github.com/vedette-ha/vedette/server/persist/aof"
 )
 
@@ -46,8 +47,18 @@ func (a *File) annotateOffset(t *appender, atEnd bool) {
 	if d := a.repl.Stream().Dataset(); a.repl.RecordsLineage() && (t.lineageID != id || t.skipped != d.Skipped) {
 		t.buf.Tail, t.lineageID, t.skipped = aof.AppendLineage(t.buf.Tail, d), id, d.Skipped
 	}
-	t.buf.Tail = at.Append(t.buf.Tail, string(t.annotatedID), atEnd)
+	if batched := a.cfg.AppendFsync == config.FsyncAlways && a.Flushes(); batched != t.batched {
+		t.batched, t.annotatedID = batched, ""
+	}
+	if t.batched {
+		t.buf.Tail = at.AppendInBatch(t.buf.Tail, string(t.annotatedID), atEnd)
+	} else {
+		t.buf.Tail = at.Append(t.buf.Tail, string(t.annotatedID), atEnd)
+	}
 	if !atEnd {
 		t.annotatedID = id
 	}
 }
+
+// prepareWrite makes the next write a checksummed batch, if the buffered data ends with a position for one.
+func (t *appender) prepareWrite() { t.log.SetBatched(t.batched && !t.offsetDirty) }

@@ -221,7 +221,7 @@ func (a *File) completeRewrite(r *Rewrite) {
 		})
 		return
 	}
-	if a.drainStream(t); a.repl.RecordsLineage() {
+	if a.drainStream(t); a.repl.RecordsLineage() || t.offsetDirty && a.needsOffsets() {
 		a.annotateOffset(t, false) // a base file in command format stores no offset
 	}
 	j := a.newWriteJob(t, true)

@@ -77,6 +77,11 @@ func (a *File) resumeAppending(cut *aof.Error) error {
 	if err != nil {
 		return err
 	}
+	// A killed server may have left data in the page cache, which from now on counts as durable.
+	if err := log.Sync(); err != nil {
+		log.Close()
+		return err
+	}
 	a.begin(log)
 	a.log.Info().Msgf("Opening AOF incr file %s on server start", log.Entry.Name)
 	return nil

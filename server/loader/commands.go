@@ -110,7 +110,9 @@ func (d *decoder) decodePart(ctx context.Context, p *Part, size int64, done *ato
 			// Do not count the writes after the last annotation toward the dataset's replication
 			// history: a torn write was never acknowledged as durable.
 			d.trail.Extra = 0
-			d.facts.At.Forget()
+			if !bad.Batch || in.InTransaction() {
+				d.facts.At.Forget()
+			}
 			d.send(ctx)
 			return context.Cause(ctx)
 		case errors.As(err, &bad):
@@ -120,8 +122,7 @@ func (d *decoder) decodePart(ctx context.Context, p *Part, size int64, done *ato
 		}
 		done.Store(in.Offset())
 		if c.Args == nil {
-			d.facts.At.Read(c.Remark)
-			d.trail.Remark(c.Remark)
+			d.annotation(p, &c, in.Integrity())
 			continue
 		}
 		d.trail.Command(c.Args[0], in.Offset()-c.Offset)
@@ -134,6 +135,15 @@ func (d *decoder) decodePart(ctx context.Context, p *Part, size int64, done *ato
 			mark = len(d.cur.replay.cmds)
 		}
 	}
+}
+
+// annotation updates the replication position and history.
+func (d *decoder) annotation(p *Part, c *aof.Command, integrity aof.Integrity) {
+	if integrity == aof.Edited && d.facts.Edited == "" {
+		d.facts.Edited = fmt.Sprintf("%s at offset %d", p.Name, c.Offset)
+	}
+	d.facts.At.ReadChecked(c.Remark, integrity)
+	d.trail.Remark(c.Remark)
 }
 
 // partError returns the error for a truncated or corrupt AOF file.

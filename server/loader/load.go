@@ -98,6 +98,8 @@ type Facts struct {
 	// the end of the AOF.
 	At       aof.StreamPos
 	StreamDB int // repl-stream-db, even if this server has no such database
+	// Edited names the file and offset of the first batch that is [aof.Edited], or is "".
+	Edited string
 }
 
 // deadlineCheckInterval is the number of records inserted between checks of the time budget.

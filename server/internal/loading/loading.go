@@ -193,6 +193,9 @@ func (r *Runner) logLoaded(l Result) {
 	if l.UsedMemory > 0 {
 		r.log.Info().Msgf("RDB memory usage when created %.2f Mb", float64(l.UsedMemory)/(1<<20))
 	}
+	if l.Edited != "" {
+		r.log.Warn().Msgf("The AOF was edited or truncated: %s. Its commands were loaded, but not the replication offset that they had", l.Edited)
+	}
 	for _, what := range slices.Sorted(maps.Keys(l.Dropped)) {
 		r.log.Warn().Int("count", l.Dropped[what]).Msg("Dropped while loading: " + what)
 	}

@@ -18,7 +18,8 @@
 //	err = log.Sync()
 //	base, err := dir.Publish(temp, RDB, log)
 //
-// [Reader] parses the commands in a file. Package inspect checks and repairs files. All disk access
+// [Reader] parses the commands in a file, and verifies checksummed batches (batch.go).
+// Package inspect checks and repairs files. All disk access
 // goes through [FS], so that tests can simulate power loss at any point.
 //
 // Source: https://redis.io/docs/latest/operate/oss_and_stack/management/persistence/

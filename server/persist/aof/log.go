@@ -1,6 +1,7 @@
 package aof
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"io/fs"
@@ -17,6 +18,10 @@ type Log struct {
 	path  atomic.Pointer[string] // atomic because Publish renames the file during writes
 	f     File
 
+	batched   bool         // see SetBatched
+	unchecked bool         // the last write was not a batch
+	framed    *rope.Buffer // a batch with its header; a pointer, because Log must stay comparable
+
 	// The fields below are also read by verify.
 	identity fs.FileInfo
 	size     atomic.Int64
@@ -30,7 +35,7 @@ func openLog(disk FS, path string, e Entry, flag int) (*Log, error) {
 	if err != nil {
 		return nil, err
 	}
-	l := &Log{Entry: e, f: f, identity: identity(f)}
+	l := &Log{Entry: e, f: f, framed: new(rope.Buffer), identity: identity(f)}
 	l.path.Store(&path)
 	size, err := f.Seek(0, io.SeekEnd)
 	if err != nil {
@@ -44,6 +49,10 @@ func openLog(disk FS, path string, e Entry, flag int) (*Log, error) {
 
 // Size returns the file size in bytes.
 func (l *Log) Size() int64 { return l.size.Load() }
+
+// SetBatched sets whether each following write is a checksummed batch. The data must then end with its
+// position, and if the manifest lists the file, the caller must fsync between writes.
+func (l *Log) SetBatched(on bool) { l.batched = on }
 
 // Write appends complete commands. After a partial write, it tries to truncate the file back to the
 // last command boundary.
@@ -74,7 +83,24 @@ func (l *Log) WriteQuick(p []byte) error {
 	return l.Write(p)
 }
 
-func (l *Log) write(b *rope.Buffer, write func([]byte) (int, error)) (err error) {
+func (l *Log) write(b *rope.Buffer, write func([]byte) (int, error)) error {
+	if !l.batched {
+		l.unchecked = true
+		return l.writeAll(b, write)
+	}
+	if l.unchecked { // a valid batch also vouches for the data before it
+		if err := l.Sync(); err != nil {
+			return errors.New(err.Error()) // hide ENOSPC, after which the caller would retry
+		}
+		l.unchecked = false
+	}
+	defer l.framed.Reset()
+	l.framed.Tail = appendBatchHeader(l.framed.Tail, l.Size(), b)
+	l.framed.AppendBuffer(b)
+	return l.writeAll(l.framed, write)
+}
+
+func (l *Log) writeAll(b *rope.Buffer, write func([]byte) (int, error)) (err error) {
 	l.maxSize.Store(max(l.maxSize.Load(), l.Size()+int64(b.Len())))
 	n := 0
 	writePiece := func(p []byte) {

@@ -23,6 +23,8 @@ type Error struct {
 	// Command is the offset of the offending command. Inside a transaction, it can be greater than
 	// Offset.
 	Command int64
+	// Batch is true if the error concerns a whole checksummed batch, of which no entry was returned.
+	Batch bool
 }
 
 func (e *Error) Error() string {
@@ -37,8 +39,8 @@ type Command struct {
 	Lines  int      // number of protocol lines
 }
 
-// Reader parses the entries of an AOF file. Its memory use is a small multiple of the longest command,
-// regardless of the lengths that a corrupt file declares.
+// Reader parses the entries of an AOF file. Its memory use is a small multiple of the longest command or
+// batch, and never more than that of the file, regardless of the lengths that a corrupt file declares.
 type Reader struct {
 	src  io.Reader
 	name string
@@ -50,6 +52,9 @@ type Reader struct {
 
 	args  [][]byte
 	multi int64 // offset of the open MULTI, or -1
+
+	integrity Integrity // of the last entry
+	batchEnd  int64     // offset at which the last batch ends according to its header
 }
 
 // readAhead is the read buffer size in bytes.
@@ -79,9 +84,14 @@ func (r *Reader) Next() (Command, error) {
 			return Command{}, r.corruptError(bad)
 		case n > 0:
 			e.Offset = r.Offset()
+			if err := r.checkEntry(&e, n); err != nil {
+				return Command{}, err
+			}
 			r.pos += n
 			r.trackMulti(e)
 			return e, nil
+		case r.eof && r.atBatchBoundary(r.end-r.pos):
+			return Command{}, r.tornBatchError()
 		case r.eof:
 			return Command{}, r.truncatedError()
 		}
@@ -114,7 +124,7 @@ func (r *Reader) atEnd() error {
 }
 
 // truncatedError returns the error for a file that ends in the middle of an entry.
-func (r *Reader) truncatedError() error {
+func (r *Reader) truncatedError() *Error {
 	at := r.Offset()
 	if r.multi >= 0 {
 		at = r.multi
@@ -137,12 +147,18 @@ func syntaxErrorf(at int, format string, args ...any) *syntaxError {
 // instead, because some file systems zero-fill unwritten data after a power loss.
 func (r *Reader) corruptError(bad *syntaxError) error {
 	at := r.Offset()
+	switch lost, err := r.atLostHeader(bad.at); {
+	case err != nil:
+		return fmt.Errorf("read %s: %w", r.name, err)
+	case lost:
+		return r.lostHeaderError()
+	}
 	zeros, err := r.onlyZeros(r.buf[r.pos+bad.at : r.end])
 	if err != nil {
 		return fmt.Errorf("read %s: %w", r.name, err)
 	}
 	if zeros {
-		e := r.truncatedError().(*Error)
+		e := r.truncatedError()
 		e.Reason = "only zeros follow, as after a power loss"
 		return e
 	}
@@ -255,7 +271,10 @@ const maxAnnotationLen = 64 << 10
 
 func parseAnnotation(b []byte) (c Command, n, need int, bad *syntaxError) {
 	end := bytes.IndexByte(b, '\n')
-	if nul := bytes.IndexByte(b, 0); nul >= 0 && (end < 0 || nul < end) {
+	if end >= 0 {
+		b = b[:end]
+	}
+	if nul := bytes.IndexByte(b, 0); nul >= 0 {
 		return c, 0, 0, syntaxErrorf(nul, "NUL byte in an annotation")
 	}
 	switch {

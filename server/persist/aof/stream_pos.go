@@ -3,6 +3,7 @@ package aof
 import (
 	"bytes"
 	"fmt"
+	"math"
 	"os"
 	"strconv"
 )
@@ -19,17 +20,19 @@ type StreamPos struct {
 	DB     int    // selected database
 
 	impliedID string // ID for annotations that omit the replication ID, or ""
+	sameBoot  bool   // impliedID was written since the kernel started
 }
 
 // Prefixes of the position annotations. The final form is written at a graceful shutdown, when
 // everything is fsynced, and has the replication ID, offset and selected database. While running, the
 // first annotation uses the full form, which adds the kernel's boot ID: after a power loss, parts of
 // the last second may be missing, which only a full sync can repair. Later annotations use the short
-// form, which omits both IDs.
+// form, which omits both IDs. A checksummed batch needs no boot ID, and has noBootID in its place.
 const (
 	finalPosPrefix = "REPL:"
 	fullPosPrefix  = "REPL@"
 	shortPosPrefix = "@"
+	noBootID       = "-"
 )
 
 // ReplIDLength is the length of a replication ID in hexadecimal digits.
@@ -38,34 +41,56 @@ const ReplIDLength = 40
 // Append appends p to b as an annotation. before is the ID in the file's last full-form annotation, or
 // "". atEnd selects the final form, for a file that is fsynced and receives no more writes.
 func (p StreamPos) Append(b []byte, before string, atEnd bool) []byte {
+	return p.appendForm(b, before, atEnd, bootID)
+}
+
+// AppendInBatch is like Append for the end of a checksummed batch.
+func (p StreamPos) AppendInBatch(b []byte, before string, atEnd bool) []byte {
+	return p.appendForm(b, before, atEnd, func() string { return noBootID })
+}
+
+func (p StreamPos) appendForm(b []byte, before string, atEnd bool, boot func() string) []byte {
 	switch {
 	case atEnd:
 		b = fmt.Appendf(b, "#%s%s ", finalPosPrefix, p.ID)
 	case p.ID == before:
 		b = append(b, "#"+shortPosPrefix...)
 	default:
-		b = fmt.Appendf(b, "#%s%s %s ", fullPosPrefix, bootID(), p.ID)
+		b = fmt.Appendf(b, "#%s%s %s ", fullPosPrefix, boot(), p.ID)
 	}
 	b = strconv.AppendInt(b, p.Offset, 10)
 	b = strconv.AppendInt(append(b, ' '), int64(p.DB), 10)
 	return append(b, "\r\n"...)
 }
 
-// Read updates p from an annotation, if that holds a valid position.
-func (p *StreamPos) Read(annotation []byte) {
+// Read updates p from an annotation outside a batch, if that holds a valid position.
+func (p *StreamPos) Read(annotation []byte) { p.ReadChecked(annotation, Unchecked) }
+
+// ReadChecked is like Read for an annotation of any integrity.
+func (p *StreamPos) ReadChecked(annotation []byte, integrity Integrity) {
 	at, boot, ok := parsePosition(annotation)
+	trusted := integrity == Verified
 	switch {
-	case bytes.HasPrefix(annotation, []byte(shortPosPrefix)):
-		at.ID = p.impliedID
 	case bytes.HasPrefix(annotation, []byte(fullPosPrefix)):
-		if boot == "" || boot != bootID() {
-			at.ID = ""
-		}
-		p.impliedID = at.ID
+		p.impliedID, p.sameBoot = at.ID, boot != "" && boot == bootID()
+		fallthrough
+	case bytes.HasPrefix(annotation, []byte(shortPosPrefix)):
+		at.ID, trusted = p.impliedID, trusted || p.sameBoot
+	default:
+		trusted = true
 	}
-	if ok && len(at.ID) == ReplIDLength {
+	switch {
+	case ok && integrity == Edited:
+		p.Forget()
+	case ok && trusted && len(at.ID) == ReplIDLength:
 		p.ID, p.Offset, p.DB = at.ID, at.Offset, at.DB
 	}
+}
+
+// hasBootID reports whether annotation is the first position of a server that writes no checksums.
+func hasBootID(annotation []byte) bool {
+	rest, full := bytes.CutPrefix(annotation, []byte(fullPosPrefix))
+	return full && !bytes.HasPrefix(rest, []byte(noBootID+" "))
 }
 
 // parsePosition parses any of the three position annotations. Omitted IDs are returned as "".
@@ -79,11 +104,27 @@ func parsePosition(annotation []byte) (at StreamPos, boot string, ok bool) {
 		boot, rest = cutWord(rest)
 		at.ID, text = cutWord(rest)
 	}
-	offset, db, _ := bytes.Cut(bytes.TrimSpace(text), []byte(" "))
-	var err1, err2 error
-	at.Offset, err1 = strconv.ParseInt(string(offset), 10, 64)
-	at.DB, err2 = strconv.Atoi(string(db))
-	return at, boot, err1 == nil && err2 == nil && at.Offset >= 0 && at.DB >= 0
+	at.Offset, text = cutNumber(bytes.TrimSpace(text))
+	db, text := cutNumber(text)
+	at.DB = int(db)
+	return at, boot, at.Offset >= 0 && at.DB >= 0 && len(text) == 0
+}
+
+// cutNumber parses a decimal number up to the next space. n is -1 if there is none.
+func cutNumber(b []byte) (n int64, rest []byte) {
+	if len(b) == 0 {
+		return -1, nil
+	}
+	for i, c := range b {
+		if c == ' ' && i > 0 {
+			return n, b[i+1:]
+		}
+		if c-'0' > 9 || n >= math.MaxInt64/10 {
+			return -1, nil
+		}
+		n = n*10 + int64(c-'0')
+	}
+	return n, nil
 }
 
 // Forget invalidates p. Call it when a command follows the last annotation.

@@ -227,7 +227,7 @@ func (c *aofCheck) file(kind, path, name string, last bool) error {
 func (c *aofCheck) commands(f io.Reader, name string, from int64, throttle *progressThrottle) (validEnd int64, line int, bad *aof.Error, err error) {
 	in := aof.NewReader(f, name, from)
 	validEnd, line = from, 1
-	for {
+	for edited := false; ; {
 		open := in.InTransaction()
 		cmd, err := in.Next()
 		throttle.update(in.Offset())
@@ -244,11 +244,15 @@ func (c *aofCheck) commands(f io.Reader, name string, from int64, throttle *prog
 				return validEnd, line, nil, nil
 			}
 		}
+		if !edited && in.Integrity() == aof.Edited {
+			edited = true
+			fmt.Fprintf(c.out, "AOF %s was edited or truncated at offset %d. A server loads its commands, but may need a full sync\n", name, cmd.Offset)
+		}
 		line += cmd.Lines
 		if bad := checkMultiNesting(cmd, name, open); bad != nil {
 			return validEnd, line, bad, nil
 		}
-		if !in.InTransaction() {
+		if !in.InTransaction() && !cmd.StartsBatch() {
 			validEnd = in.Offset()
 		}
 	}

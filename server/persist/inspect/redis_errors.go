@@ -12,6 +12,9 @@ import (
 // describeError returns redis-check-aof's message for an AOF error, followed by Vedette's reason.
 // Operators search for that message, so it uses the offset that Redis would report.
 func describeError(f io.ReaderAt, size int64, name string, bad *aof.Error) string {
+	if bad.Batch { // Redis does not verify batches
+		return fmt.Sprintf("0x%16x: %s", bad.Command, bad.Reason)
+	}
 	r := redisReader{at: bad.Command, size: size}
 	r.in = bufio.NewReader(io.NewSectionReader(f, bad.Command, size-bad.Command))
 	msg := r.command()
