@@ -144,7 +144,7 @@ func (c *session) describeCommand(cmd *command.Command, args [][]byte, retried b
 	return admission.Command{
 		Spec: &cmd.Spec, Flags: c.effectiveFlags(cmd), Lacks: c.missingFlags(cmd), AccessesKeys: c.accessesKeys(cmd),
 		Hello:  cmd.Name == "PUBLISH" && len(args) == 3 && string(args[1]) == frontend.HelloChannel,
-		Probe:  cmd.Name == "PING" && len(args) == 2 && c.isProbe(args[1]),
+		Probe:  cmd.Name == "PING" && len(args) == 2 && c.isProbe(args[1]) && c.srv.refusal(admission.Probe) == nil,
 		Queued: c.multi != nil && !runsInMulti(cmd), Retried: retried,
 		FromMaster: c.class == classMaster, FromReplica: c.class == classReplica, FromSentinel: c.sentinel, Control: c.control,
 	}

@@ -44,6 +44,11 @@ func TestProbeWaitsWithThrottledWriters(t *testing.T) {
 			t.Fatalf("the probe got %q while a write was waiting", reply)
 		}
 		n.want("PING", "PONG")
+		n.want("CONFIG SET min-replicas-to-write 5", "OK") // a write now fails without waiting
+		if n.newWireClient().promptReply("PING "+proxymsg.ProbeRequest) == "" {
+			t.Error("the probe waits, although writes are refused")
+		}
+		n.want("CONFIG SET min-replicas-to-write 0", "OK")
 		slow.conn.Close()
 		proxy.expect("$2\r\nok\r\n")
 	})

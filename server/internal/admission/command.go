@@ -14,7 +14,7 @@ type Command struct {
 	Flags, Lacks frontend.Flags
 	AccessesKeys bool
 	Hello        bool // a sentinel's hello message
-	Probe        bool // a proxy's write probe
+	Probe        bool // a proxy's write probe that no condition refuses
 	Queued       bool // it would only join a transaction
 	Retried      bool // it has been admitted before, and was blocked since
 
