@@ -21,6 +21,8 @@ func TestEditedUnit(t *testing.T) {
 		{unit, "", "masked"},
 		{unit, "[Unit]\n" + start, "has no ExecStart"},
 		{unit, start + " \\\n --bad 1", "new ExecStart of " + unit + ": bad directive"},
+		{unit, "ExecStart /bin/sh server a.conf", "has no ExecStart"},
+		{unit, start + "\n --continuation lost\nUser=nonexistent", "missing account"},
 		{unit, "ExecStart=/nonexistent server", "missing file"},
 		{unit + ".d/a.conf", "ExecStart=\n" + start + " --bad 1", "bad directive"},
 		{unit + ".d/a.conf", "EnvironmentFile=/nonexistent", "missing file"},

@@ -27,13 +27,19 @@ func UnitDirs() []string {
 	return []string{"/etc/systemd/system", "/run/systemd/system", "/usr/local/lib/systemd/system", "/usr/lib/systemd/system", "/lib/systemd/system"}
 }
 
-// ParseUnit parses a unit file or a drop-in. Unlike systemd, it rejects a line that has no "=" or exceeds
-// 2048 bytes, and then returns the settings before that line.
+// ParseUnit parses a unit file or a drop-in. Unlike systemd, it rejects a line that exceeds 2048 bytes, and
+// then returns the settings before that line.
 func ParseUnit(text []byte) (Unit, error) {
 	// The library takes a comment within a continued line for part of the value, and continues a comment that
 	// ends with a backslash. systemd does neither.
 	text = commentLine.ReplaceAll(text, nil)
 	text = bytes.ReplaceAll(text, []byte("\r\n"), []byte("\n")) // it continues a line only before LF
+	text = logicalLine.ReplaceAllFunc(text, func(line []byte) []byte {
+		if bytes.Contains(line, []byte("=")) || bytes.HasPrefix(bytes.TrimSpace(line), []byte("[")) {
+			return line
+		}
+		return nil // systemd ignores the line, but the library would stop at it
+	})
 	options, err := unit.DeserializeOptions(bytes.NewReader(text))
 	for _, o := range options {
 		o.Value = strings.ReplaceAll(o.Value, "\\\n", " ")
@@ -41,7 +47,10 @@ func ParseUnit(text []byte) (Unit, error) {
 	return Unit{options}, err
 }
 
-var commentLine = regexp.MustCompile(`(?m)^[ \t]*[#;].*\n?`)
+var (
+	commentLine = regexp.MustCompile(`(?m)^[ \t]*[#;].*\n?`)
+	logicalLine = regexp.MustCompile(`(?m)^(.*\\\n)*.*`) // a line and its continuations
+)
 
 // LoadUnit reads a unit and its drop-ins from dirs. A missing or masked unit is empty.
 func LoadUnit(dirs []string, name string) (u Unit, err error) {

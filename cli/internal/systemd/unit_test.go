@@ -10,6 +10,7 @@ import (
 func TestParseUnit(t *testing.T) {
 	for _, text := range []string{
 		"[Service]\nExecStart=a b",
+		"[Service]\ngarbage\nExecStart=a b\nmore \\\ngarbage",
 		"[Service]\r\n  ExecStart = a b \r\n",
 		"[Service]\nExecStart=a\\\nb\n",
 		"[Service]\r\nExecStart=a \\\r\n b\r\n",
@@ -22,7 +23,7 @@ func TestParseUnit(t *testing.T) {
 			t.Errorf("%q: got %q, %v", text, got, err)
 		}
 	}
-	for _, line := range []string{"garbage", "A=" + strings.Repeat("x", 3000)} {
+	for _, line := range []string{"[Service] garbage", "A=" + strings.Repeat("x", 3000)} {
 		if u, err := ParseUnit([]byte("[Service]\nB=1\n" + line + "\n")); err == nil || u.Service()["B"] != "1" {
 			t.Errorf("%.10q gives %q, %v", line, &u, err)
 		}
