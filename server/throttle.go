@@ -12,7 +12,7 @@ import (
 type throttle struct {
 	waiting  []*session
 	admitted *session      // the writer whose turn it is
-	since    time.Duration // when waiting was last counted in stats.throttledTime, as server uptime
+	since    time.Duration // when waiting was last counted in stats.ThrottledTime, as server uptime
 }
 
 // awaitTurn postpones the current command until resumeWriters reaches it.

@@ -77,7 +77,7 @@ func (d *MemoryDisk) Erase() {
 	d.durable, d.snapshot = raft.NewInmemStore(), nil
 }
 
-// Open returns a Store backed by the disk. It is the in-memory counterpart of Open.
+// Open returns a Store backed by the disk. It is the in-memory counterpart of the function [Open].
 func (d *MemoryDisk) Open() *Store {
 	d.mu.Lock()
 	defer d.mu.Unlock()

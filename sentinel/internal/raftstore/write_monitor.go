@@ -128,7 +128,7 @@ func (w *WriteMonitor) RecordLoss(err error) {
 	w.lossErr = err
 }
 
-// DataLossError returns the error of any earlier write that may have lost data. The error is sticky:
+// dataLossError returns the error of any earlier write that may have lost data. The error is sticky:
 // Linux reports such a loss only once, so later successful writes prove nothing about the file.
 func (w *WriteMonitor) dataLossError() error {
 	w.mu.Lock()

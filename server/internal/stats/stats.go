@@ -58,7 +58,7 @@ type Counters struct {
 	threadRates                   []rate // busy time of each I/O thread, µs per second
 }
 
-// refusedAddr formats refusedFrom for INFO. It returns "" if no authentication has failed.
+// refusedAddr formats RefusedFrom for INFO. It returns "" if no authentication has failed.
 func (t *Counters) refusedAddr() string {
 	if !t.RefusedFrom.IsValid() {
 		return ""
