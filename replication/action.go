@@ -20,6 +20,9 @@ type (
 	// should run on another goroutine during the load.
 	Load struct{ Full *FullSync }
 
+	// SelectDB sets the database in which the master's stream continues.
+	SelectDB struct{ DB int }
+
 	// CloseMaster closes the master's session without calling Node.MasterLost. A partially queued
 	// transaction is discarded.
 	CloseMaster struct{}
@@ -55,6 +58,7 @@ type (
 func (Connect) action()      {}
 func (Cancel) action()       {}
 func (OpenMaster) action()   {}
+func (SelectDB) action()     {}
 func (Load) action()         {}
 func (CloseMaster) action()  {}
 func (SendAck) action()      {}

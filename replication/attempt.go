@@ -52,6 +52,8 @@ type Attempt struct {
 
 	// State for comparing the local dataset with the master's. See compare.go.
 	local lineage.Dataset
+	seeks seekState
+	seek  *seek // what a partial resync requires, or nil; valid after Run returns
 	// master is the master's replication history. It is valid after Run returns.
 	master          lineage.Dataset
 	ancestryUnknown bool // the master reported only its replication ID
@@ -150,7 +152,7 @@ func newAttempt(n *Node, now time.Time) *Attempt {
 		host: n.link.host, port: n.link.port, addr: addrOf(n.link.host, n.link.port),
 		conf: n.conf, opt: n.opt, failover: n.failover.state == FailoverInProgress,
 		local: n.Dataset(), monitored: n.guard.monitored, guarded: n.guard.monitored && !n.noLoss.enabled, permit: &n.guard.permit,
-		linkID: n.link.id, began: now,
+		linkID: n.link.id, began: now, seeks: n.stream.seeks,
 	}
 	if n.opt.NodeID != nil {
 		a.nodeID = n.opt.NodeID()

@@ -34,11 +34,15 @@ func (h *handshake) queryLineage() error {
 	if h.local.Empty && !h.guarded && h.noLossCommand == nil || h.failover {
 		return nil
 	}
-	s, err := h.request("REPLCONF", "lineage", "?")
+	s, err := h.request("REPLCONF", "lineage", h.local.String())
 	if err != nil {
 		return err
 	}
-	if h.master = lineage.Parse(strings.TrimPrefix(s, "+")); h.master.Known() {
+	history, offer, _ := strings.Cut(strings.TrimPrefix(s, "+"), " ")
+	if h.master = lineage.Parse(history); h.master.Known() {
+		if p := h.seeks.plan(h.local, h.master, offer); p != nil && h.replID != "" {
+			h.seek, h.replID, h.offset = p, ReplID(p.chain.ID()), p.to
+		}
 		return h.checkReplicaGuard()
 	}
 	return h.queryLineageFromInfo()

@@ -37,7 +37,7 @@ type Config struct {
 	MasterFormer string // previous masterauth, tried if MasterAuth is rejected; may be ""
 	AnnounceIP   string // replica-announce-ip; if "", the master uses the source address
 	AnnouncePort int    // replica-announce-port, or else the listening port
-	Dir          string // directory for received snapshots
+	Dir          string // directory for received snapshots and the retained stream
 
 	Priority  int // replica-priority, replica-read-only, replica-announced; only shown in INFO
 	ReadOnly  bool
@@ -83,6 +83,11 @@ type Options struct {
 	// Frozen reports whether the offset must stay as it is, because a replica that has reached it is about to
 	// be promoted. No PING or GETACK is appended meanwhile. It may be nil.
 	Frozen func() bool
+	// Space returns the dataset's size and the free space in Config.Dir, or -1 if that is unknown, in bytes. They
+	// limit the stream that is retained for absent replicas. If Space is nil, none is. Otherwise Wake and Go, which
+	// starts a goroutine, are required.
+	Space func() (dataset, free int64)
+	Go    func(func())
 	// Version is sent to a master in REPLCONF version, unless it is "".
 	Version string
 	// AOFOffset returns the replication offset up to which the AOF is fsynced, or false if there is no

@@ -147,7 +147,7 @@ func (n *Node) planSync() *Sync {
 // attachToSync adds r to s, whose snapshot is starting or running. It queues the +FULLRESYNC reply and
 // opens a cursor that pins the backlog at the snapshot's offset.
 func (n *Node) attachToSync(s *Sync, r *Replica) bool {
-	c, ok := n.stream.Open(s.Offset)
+	c, ok := n.stream.open(s.Offset, r.resumes())
 	if !ok {
 		return false
 	}

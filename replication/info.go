@@ -109,8 +109,9 @@ func (s *Stream) appendInfo(b []byte) []byte {
 	}
 	return fmt.Appendf(b, "master_replid:%s\r\nmaster_replid2:%s\r\nmaster_repl_offset:%d\r\n"+
 		"second_repl_offset:%d\r\nrepl_backlog_active:%d\r\nrepl_backlog_size:%d\r\n"+
-		"repl_backlog_first_byte_offset:%d\r\nrepl_backlog_histlen:%d\r\nvedette_written_offset:%d\r\n",
-		s.id, s.id2.orZeros(), s.ring.end, s.secondOffset(), bit.Of(s.active), s.size, firstByte, length, s.written)
+		"repl_backlog_first_byte_offset:%d\r\nrepl_backlog_histlen:%d\r\nvedette_written_offset:%d\r\n"+
+		"vedette_retained_bytes:%d\r\n",
+		s.id, s.id2.orZeros(), s.ring.end, s.secondOffset(), bit.Of(s.active), s.size, firstByte, length, s.written, s.retained())
 }
 
 // WriteRole writes the reply to ROLE.

@@ -62,9 +62,7 @@ func (s *Stream) AppendBuffer(b *rope.Buffer, changesData bool) {
 		s.ring.append(b.Tail)
 		s.trim()
 	}
-	if changesData {
-		s.written = s.ring.end
-	}
+	s.endCommand(changesData)
 }
 
 // largeTransfer is a replica's progress on the oldest large command that it has not acknowledged. It is the

@@ -3,7 +3,6 @@ package replication
 import (
 	"errors"
 	"math"
-	"strconv"
 	"strings"
 	"time"
 
@@ -218,9 +217,12 @@ func (n *Node) promote(now time.Time) {
 	if n.link.loading != nil {
 		n.stream.Renew() // the dataset is being replaced, so the old ID no longer describes it
 	}
+	predecessor := Copy{Addr: addrOf(n.link.host, n.link.port)}
 	n.link = link{}
 	n.confirmRole()
 	n.stream.Shift()
+	n.stream.setRetaining(n.guard.monitored || n.noLoss.enabled)
+	n.stream.retainFor(predecessor)
 	n.logf(Notice, "Setting secondary replication ID to %s, valid up to offset: %d. New replication ID is %s",
 		n.stream.id2, n.stream.secondOffset(), n.stream.id)
 	n.dropReplicas(now) // replicas learn the new ID through a partial resync
@@ -277,6 +279,10 @@ func (n *Node) Attempted(a *Attempt, o Outcome, err error, now time.Time) {
 		o.Discard()
 		err = errStaleTerm
 	}
+	if err == nil && a.seek != nil && n.stream.Dataset().String() != a.local.String() {
+		o.Discard()
+		err = errors.New("the local replication history changed during the handshake")
+	}
 	n.link.lastError.record(err)
 	n.link.refused = errors.Is(err, errMasterLacksData)
 	// A broken snapshot transfer normally causes a backoff. In no-loss mode it does not, because the
@@ -298,7 +304,7 @@ func (n *Node) Attempted(a *Attempt, o Outcome, err error, now time.Time) {
 		if a.inherited {
 			n.rotateCopyID()
 		}
-		n.continueStream(o, a.master, now)
+		n.continueStream(o, a, now)
 	}
 }
 
@@ -317,8 +323,16 @@ func (n *Node) acceptTerm(a *Attempt) bool {
 }
 
 // continueStream resumes replication after the master has accepted a partial resync.
-func (n *Node) continueStream(o Outcome, master lineage.Dataset, now time.Time) {
+func (n *Node) continueStream(o Outcome, a *Attempt, now time.Time) {
+	master := a.master
 	n.logf(Notice, "MASTER <-> REPLICA sync: Master accepted a Partial Resynchronization.")
+	if a.seek != nil {
+		n.logf(Notice, "Continuing from offset %d instead of %d: no write lies between them", a.seek.to, n.stream.Offset())
+		n.dropReplicas(now)
+		n.sync = nil
+		n.stream.seek(a.seek)
+		n.emit(SelectDB{a.seek.db})
+	}
 	if n.isRecovering() {
 		n.noLoss.recovery = recovery{pending: true, connected: true, target: Offset(master.Offset)}
 	}
@@ -435,15 +449,6 @@ func (n *Node) MasterLost(desync bool, now time.Time) {
 	n.connect(now)
 }
 
-// repeatInitialAck resends the ACK during the first second after a full sync. After a diskless sync the
-// master sends nothing until it receives an ACK, but ignores one that arrives before it has noticed the
-// end of the snapshot.
-func (n *Node) repeatInitialAck(now time.Time) {
-	if n.link.awaitingStream && now.Sub(n.link.lastIO) < cronPeriod {
-		n.SendAck()
-	}
-}
-
 // linkCron runs the replica's periodic tasks, once per second.
 func (n *Node) linkCron(now time.Time) {
 	l := &n.link
@@ -467,30 +472,4 @@ func (n *Node) reconnectIfDue(now time.Time) {
 		n.logConnecting()
 		n.connect(now)
 	}
-}
-
-// SendAck sends the replication offset to the master in a REPLCONF ACK.
-func (n *Node) SendAck() {
-	if ack := n.ackCommand(); ack != nil {
-		n.emit(SendAck{ack})
-	}
-}
-
-// ackCommand returns the encoded REPLCONF ACK, or nil if the link is down or the master supports only
-// SYNC.
-func (n *Node) ackCommand() []byte {
-	if n.link.state != LinkConnected || n.link.legacySync {
-		return nil
-	}
-	n.link.sentAck = n.ackable(n.durableOffset())
-	args := []string{"REPLCONF", "ACK", strconv.FormatInt(int64(n.link.sentAck), 10)}
-	if n.opt.AOFOffset != nil {
-		if at, on := n.opt.AOFOffset(); on {
-			args = append(args, "FACK", strconv.FormatInt(int64(n.ackable(at)), 10))
-		}
-	}
-	if n.fsyncs.report && n.noLoss.enabled {
-		args, n.fsyncs.report = append(args, "FSYNC", strconv.FormatInt(n.fsyncs.took.Microseconds(), 10)), false
-	}
-	return resp.AppendCommandString(nil, n.appendSeen(args)...)
 }

@@ -79,6 +79,7 @@ func (n *Node) checkBackup(p *Peer, now time.Time) error {
 // register adds r to the consumers and, unless it is an observer, to the replicas.
 func (n *Node) register(r *Replica, now time.Time) {
 	n.consumers = append(n.consumers, r)
+	n.stream.retention.onConnect(r)
 	if r.peer.Observer {
 		return
 	}
@@ -104,7 +105,7 @@ func (n *Node) statsOf(r *Replica) *Stats {
 
 // startPartial registers a replica for a partial resync.
 func (n *Node) startPartial(r *Replica, q Request, now time.Time) {
-	c, ok := n.stream.Open(Offset(q.Offset - 1))
+	c, ok := n.stream.open(Offset(q.Offset-1), r.resumes())
 	if !ok {
 		panic("replication: accepted an offset outside the backlog")
 	}
@@ -190,6 +191,7 @@ func (n *Node) remove(r *Replica, now time.Time) bool {
 		n.replicas = slices.Delete(n.replicas, i, i+1)
 		n.expected.onDisconnect(r, now)
 	}
+	n.stream.retention.onDisconnect(r, n.consumers)
 	r.release()
 	if len(n.consumers) == 0 {
 		n.noConsumersSince = now
@@ -239,7 +241,9 @@ func (n *Node) handleAck(r *Replica, args [][]byte, now time.Time) {
 		switch lower(args[i]) {
 		case "ack":
 			r.ackOffset = max(r.ackOffset, Offset(offset))
-			r.hasAcked = true
+			if r.hasAcked = true; r.cursor != nil {
+				r.cursor.acked = max(r.cursor.acked, r.ackOffset)
+			}
 		case "fack":
 			r.aofOffset = max(r.aofOffset, Offset(offset))
 		case "seen":
@@ -323,16 +327,18 @@ func (n *Node) enforceOutputLimits(now time.Time) {
 		if n.exceedsOutputLimit(r, now) {
 			n.logf(Warning, "Client %s closed for overcoming of output buffer limits.", r.Name())
 			n.stats.Overruns++
-			n.drop(r, now)
+			if n.drop(r, now); r.lag(now) <= absentAfter {
+				n.stream.retention.close(r.Name()) // it is too slow, not absent
+			}
 		}
 	})
 }
 
 // backlogOf returns the unsent bytes that count toward r's output limit. One large command is exempt,
-// because its size says nothing about whether r is keeping up.
+// because its size says nothing about whether r is keeping up. So is what r missed while it was absent.
 func (n *Node) backlogOf(r *Replica) int64 {
-	if r.cursor == nil {
-		return r.Pending()
+	if r.cursor == nil || r.cursor.catchUp != nil {
+		return r.Memory()
 	}
 	return r.Pending() - n.stream.large.largestAfter(r.cursor.pos)
 }

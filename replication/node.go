@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/replication/internal/spool"
 )
 
 // Node is the replication state machine of one server; see the package comment. It is owned by the
@@ -54,7 +55,9 @@ func NewNode(conf Config, opt Options) *Node {
 	if opt.NewCopy == nil {
 		opt.NewCopy = NewCopy
 	}
-	return &Node{conf: conf, opt: opt, control: controlCommands{frozen: opt.Frozen}, stream: NewStream(conf.BacklogSize, opt.NewID),
+	stream := NewStream(conf.BacklogSize, opt.NewID)
+	stream.retention = retention{options: spool.Options{Dir: conf.Dir, Go: opt.Go, Wake: opt.Wake}, space: opt.Space, log: opt.Log}
+	return &Node{conf: conf, opt: opt, control: controlCommands{frozen: opt.Frozen}, stream: stream,
 		noLoss: noLossMode{copyID: opt.NewCopy(), nextCopyID: opt.NewCopy()}}
 }
 
@@ -68,7 +71,7 @@ func (n *Node) Configure(c Config) {
 	if c.BacklogSize != n.conf.BacklogSize {
 		n.stream.Resize(c.BacklogSize)
 	}
-	n.conf = c
+	n.conf, n.stream.retention.options.Dir = c, c.Dir
 }
 
 // Stats returns the counters; ResetStats is for CONFIG RESETSTAT.
@@ -106,6 +109,8 @@ func (n *Node) Tick(now time.Time) {
 		n.linkCron(now)
 		n.replicasCron(now)
 	}
+	n.stream.setRetaining(n.IsMaster() && (n.guard.monitored || n.noLoss.enabled))
+	n.stream.limitRetention(&n.conf, n.consumers, now, n.drop)
 	n.repeatInitialAck(now)
 	n.repeatAckDuringLarge()
 	n.announceConfirmed(now)
@@ -187,4 +192,5 @@ func (n *Node) Shutdown() {
 		n.emit(CloseReplica{r})
 	}
 	n.consumers, n.replicas = nil, nil
+	n.stream.retention.clear()
 }

@@ -130,6 +130,14 @@ func (n *Node) becomeActiveMaster(term uint64, id string, l masterState, now tim
 	k.enabled, k.highestTerm, k.masterState, k.restored = true, term, l, false
 	n.trackMemberAcks(now)
 	k.recordPeers()
+	n.stream.setRetaining(true)
+	for _, m := range k.members {
+		if m.ID != k.copyID {
+			n.stream.retainFor(m.Copy)
+		} else {
+			n.stream.retention.close(m.Addr) // a fenced master is its own predecessor
+		}
+	}
 	n.logf(Notice, "No-loss mode: active master in term %d", term)
 	n.emit(TermChanged{})
 	return nil

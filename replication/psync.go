@@ -40,8 +40,8 @@ type Refusal int
 const (
 	Continues     Refusal = iota // a partial resync is possible
 	NotAsked                     // SYNC, or PSYNC ?
-	OtherHistory                 // the replication ID matches neither replid nor replid2
-	PastSecondID                 // the ID matches replid2, but the offset is past second_repl_offset
+	OtherHistory                 // the replication ID is neither the stream's nor an ancestor's
+	PastSecondID                 // the ID is an ancestor's, but the offset is past the fork point
 	OutsideBuffer                // the ID matches, but the offset is outside the backlog
 )
 
@@ -52,14 +52,15 @@ func (s *Stream) Decide(q Request) Refusal {
 		return NotAsked
 	}
 	if !strings.EqualFold(string(q.ID), string(s.id)) {
-		if s.id2 == "" || !strings.EqualFold(string(q.ID), string(s.id2)) {
+		end, ok := s.Dataset().Continues(strings.ToLower(string(q.ID)))
+		if !ok {
 			return OtherHistory
 		}
-		if q.Offset > s.secondOffset() && !failpoint.Enabled(failpoint.KeepTail) {
+		if q.Offset > end+1 && !failpoint.Enabled(failpoint.KeepTail) {
 			return PastSecondID
 		}
 	}
-	if !s.active || q.Offset < int64(s.ring.first)+1 || q.Offset > int64(s.ring.end)+1 {
+	if !s.active || q.Offset < int64(s.oldest())+1 || q.Offset > int64(s.ring.end)+1 {
 		return OutsideBuffer
 	}
 	return Continues
@@ -77,8 +78,9 @@ func (n *Node) logRefusal(reason Refusal, q Request, name string) {
 			"(Replica asked for '%s', my replication IDs are '%s' and '%s')",
 			q.ID, n.stream.id, n.stream.id2.orZeros())
 	case PastSecondID:
+		end, _ := n.stream.Dataset().Continues(strings.ToLower(string(q.ID)))
 		n.logf(Notice, "Partial resynchronization not accepted: Requested offset for second ID was %d, "+
-			"but I can reply up to %d", q.Offset, n.stream.secondOffset())
+			"but I can reply up to %d", q.Offset, end+1)
 	case OutsideBuffer:
 		n.logf(Notice, "Unable to partial resync with replica %s for lack of backlog "+
 			"(Replica request was: %d).", name, q.Offset)

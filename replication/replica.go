@@ -108,8 +108,8 @@ func (r *Replica) Advance(n int) {
 	}
 }
 
-// Pending returns the number of stream bytes not yet sent to the replica. It counts against
-// client-output-buffer-limit.
+// Pending returns the number of stream bytes not yet sent to the replica. Unless they are retained
+// for its return, they count against client-output-buffer-limit.
 func (r *Replica) Pending() int64 {
 	if r.cursor == nil {
 		return int64(len(r.preamble))
@@ -120,6 +120,9 @@ func (r *Replica) Pending() int64 {
 // Memory returns the size of the replica's output buffer: Pending, and the part of a large command that has
 // been sent but cannot be freed before the rest.
 func (r *Replica) Memory() int64 {
+	if r.cursor != nil && r.cursor.catchUp != nil {
+		return int64(len(r.preamble))
+	}
 	n := r.Pending()
 	if c := r.cursor; c != nil && c.Lag() > 0 {
 		if b := c.s.ring.blockAt(c.pos); b.shared {

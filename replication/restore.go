@@ -54,8 +54,8 @@ func (s *Stream) forkWithWrite() {
 	if len(s.cursors) > 0 {
 		panic("replication: history forked while a cursor is open")
 	}
-	s.Shift()
-	s.id2, s.id2End = "", 0
+	s.branch(s.newID().discontinuous())
+	s.id2, s.id2End, s.db = "", 0, -1
 	s.written, s.endsWithControl = s.ring.end+1, false
-	s.ring.reset(s.written)
+	s.restartAt(s.written)
 }

@@ -121,18 +121,23 @@ func (r *ring) blockAt(pos Offset) *block {
 }
 
 // trim drops the blocks that lie wholly before keep, except one that is still being filled.
-func (r *ring) trim(keep Offset) {
+func (r *ring) trim(keep Offset) { r.trimInto(keep, nil) }
+
+// trimInto is like trim, but gives the dropped bytes to sink, unless that is nil.
+func (r *ring) trimInto(keep Offset, sink func([]byte)) {
 	for r.head < len(r.blocks) && r.blocks[r.head].end() <= keep && (r.head < len(r.blocks)-1 || !r.hasRoom()) {
 		b := r.blocks[r.head]
 		r.blocks[r.head] = block{}
 		r.head++
 		r.first, r.held = b.end(), r.held-int64(cap(b.bytes))
-		if !b.shared {
+		if sink != nil {
+			sink(b.bytes)
+		} else if !b.shared {
 			r.recycle(b.bytes)
 		}
 	}
 	if r.head < len(r.blocks) && r.blocks[r.head].shared {
-		r.unshareHead(keep)
+		r.unshareHead(keep, sink)
 	}
 	if r.head > 16 && r.head > len(r.blocks)/2 {
 		n := copy(r.blocks, r.blocks[r.head:])
@@ -143,16 +148,32 @@ func (r *ring) trim(keep Offset) {
 
 // unshareHead replaces the first block with a copy of its bytes from keep on, if they are a small part
 // of it. Otherwise a huge value would stay in memory until later writes have filled the backlog.
-func (r *ring) unshareHead(keep Offset) {
+func (r *ring) unshareHead(keep Offset, sink func([]byte)) {
 	b := &r.blocks[r.head]
 	needed := int(b.end() - keep)
 	if len(b.bytes) < rope.Large || needed > min(len(b.bytes)/4, maxUnsharedBytes) {
 		return
 	}
+	if sink != nil {
+		sink(b.bytes[:keep-b.start])
+	}
 	rest := make([]byte, needed)
 	rope.Copy(rest, b.bytes[keep-b.start:])
 	r.first, r.held = keep, r.held-int64(keep-b.start)
 	b.start, b.bytes = keep, rest
+}
+
+// truncate drops the bytes from end on, which must be in [first, r.end].
+func (r *ring) truncate(end Offset) {
+	for r.end > end {
+		last := len(r.blocks) - 1
+		b := r.blocks[last]
+		r.blocks = slices.Delete(r.blocks, last, last+1)
+		r.end, r.held = b.start, r.held-int64(cap(b.bytes))
+		if b.start < end {
+			r.append(b.bytes[:end-b.start])
+		}
+	}
 }
 
 // memory returns the bytes that the ring references, including spare blocks.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/vedette-ha/vedette/internal/lineage"
 	"github.com/vedette-ha/vedette/internal/rope"
+	"github.com/vedette-ha/vedette/replication/internal/spool"
 )
 
 // Stream is a server's replication stream: the backlog and its replication IDs. It retains at least the
@@ -20,6 +21,9 @@ type Stream struct {
 	cursors []*Cursor
 	tail    unconfirmedTail
 	large   largeCommands
+
+	retention retention
+	seeks     seekState
 
 	id              ReplID
 	id2             ReplID        // replication ID before the last promotion; "" if none
@@ -39,6 +43,7 @@ type Stream struct {
 
 	newID     func() ReplID
 	onFraming func(at Offset, n int)
+	onSeek    func(to Offset, db int)
 }
 
 // OnFraming registers fn to be called with the offset and length of each PING and GETACK that this
@@ -49,6 +54,7 @@ func (s *Stream) OnFraming(fn func(at Offset, n int)) { s.onFraming = fn }
 // generates IDs and is NewReplID outside tests.
 func NewStream(backlogSize int64, newID func() ReplID) *Stream {
 	s := &Stream{size: backlogSize, newID: newID, db: -1}
+	s.restartAt(0)
 	s.Renew()
 	return s
 }
@@ -74,7 +80,7 @@ func (s *Stream) Start() Offset { return s.ring.first }
 
 // Size returns repl-backlog-size and Memory the backlog's current memory usage, both in bytes.
 func (s *Stream) Size() int64   { return s.size }
-func (s *Stream) Memory() int64 { return s.ring.memory() }
+func (s *Stream) Memory() int64 { return s.ring.memory() + s.retention.memory() }
 
 // DB returns the stream's selected database (repl-stream-db in a snapshot), or -1 if a SELECT will
 // precede the next command.
@@ -95,7 +101,14 @@ func (s *Stream) Deactivate() {
 	}
 	s.active = false
 	s.ring.spare = nil
-	s.ring.reset(s.ring.end)
+	s.restartAt(s.ring.end)
+}
+
+// restartAt discards all bytes, and what is known about them. The next byte has the given offset.
+func (s *Stream) restartAt(at Offset) {
+	s.ring.reset(at)
+	s.retention.clear()
+	s.seeks = seekState{selected: selection{-1, at}, gap: gap{span{at, at}, -1}}
 }
 
 // Append copies p verbatim into the stream. p holds encoded commands or bytes forwarded from the
@@ -106,7 +119,17 @@ func (s *Stream) Append(p []byte) {
 	}
 	s.endsWithControl = false
 	s.add(p)
-	s.written = s.ring.end
+	s.endCommand(true)
+}
+
+// endCommand accounts for the command that has just been appended.
+func (s *Stream) endCommand(changesData bool) {
+	if changesData {
+		s.written = s.ring.end
+	}
+	if s.seeks.pinsNext {
+		s.seeks.pinned, s.seeks.pinsNext = s.ring.end, false
+	}
 }
 
 // Written returns the offset after the last bytes that change data.
@@ -128,14 +151,18 @@ func (s *Stream) AppendEffect(db int, p []byte) {
 	if db != s.db {
 		var b [48]byte
 		s.Append(appendSelect(b[:0], db))
-		s.db = db
+		s.SetDB(db)
 	}
 	s.Append(p)
 }
 
 // SetDB records the database selected by bytes passed to Append. -1 forces a SELECT before the next
 // AppendEffect.
-func (s *Stream) SetDB(db int) { s.db = db }
+func (s *Stream) SetDB(db int) {
+	if s.db = db; db >= 0 && db != s.seeks.selected.db {
+		s.seeks.selected = s.selectionFromHere(db)
+	}
+}
 
 // appendControl appends a PING or GETACK, neither of which changes data.
 func (s *Stream) appendControl(p string) {
@@ -172,10 +199,14 @@ func (s *Stream) add(p []byte) {
 // trim frees the blocks that neither the backlog nor a cursor needs.
 func (s *Stream) trim() {
 	keep := s.tail.limit(s.ring.end-Offset(s.size), s.ring.end, s.large)
+	from := s.retention.neededFrom()
 	for _, c := range s.cursors {
-		keep = min(keep, c.pos)
+		needed := c.neededFrom()
+		if from = min(from, needed); c.catchUp == nil {
+			keep = min(keep, needed)
+		}
 	}
-	s.ring.trim(keep)
+	s.retention.trim(&s.ring, keep, from)
 }
 
 // Resize sets repl-backlog-size, in bytes. Shrinking trims the backlog immediately; a larger backlog
@@ -194,7 +225,7 @@ func (s *Stream) Adopt(id ReplID, at Offset) {
 	s.resetHistory(id)
 	s.tail, s.large = unconfirmedTail{}, nil
 	s.active, s.endsWithControl, s.written, s.db = true, false, at, -1
-	s.ring.reset(at)
+	s.restartAt(at)
 }
 
 // Restore resumes from the replication ID and offset saved in a snapshot. A replica keeps the ID. A
@@ -209,6 +240,7 @@ func (s *Stream) RestoreDataset(d lineage.Dataset, asMaster bool) {
 	own := s.id
 	s.Adopt(ReplID(d.Chain.ID()), Offset(d.Offset))
 	s.chain, s.written, s.skipped, s.skippedAt = d.Chain, Offset(d.Written), d.Skipped, Offset(d.SkippedAt)
+	s.seeks.gap.start, s.seeks.selected = s.written, s.selectionFromHere(-1)
 	if asMaster {
 		s.branch(own)
 	}
@@ -219,12 +251,13 @@ func (s *Stream) RestoreDataset(d lineage.Dataset, asMaster bool) {
 // data gets a new replication ID that descends from d. It can be compared with other datasets, but
 // cannot be the basis of a partial resync.
 func (s *Stream) RestoreAtLeast(d lineage.Dataset, extra int64) {
+	s.id = s.id.discontinuous()
 	s.RestoreDataset(d, true)
 	s.id2, s.id2End, s.estimated = "", 0, s.id
 	if extra > 0 {
 		s.written = Offset(d.Offset + extra)
-		s.ring.reset(s.written)
 	}
+	s.restartAt(Offset(d.Offset + max(extra, 0)))
 }
 
 // Shift switches to a new replication ID, as on promotion. The previous ID becomes the secondary ID,
@@ -241,10 +274,13 @@ func (s *Stream) branch(id ReplID) {
 		s.switchID(id)
 		return
 	}
+	id = id.discontinuous()
 	chain := s.chain.Fork(string(id), int64(s.skippedAt))
 	s.resetHistory(id)
 	s.chain = chain
 }
+
+func (id ReplID) discontinuous() ReplID { return ReplID(lineage.Discontinuous(string(id))) }
 
 // unshift reverts to the secondary ID if nothing was appended under the current ID.
 func (s *Stream) unshift() {
@@ -279,15 +315,31 @@ func (s *Stream) secondOffset() int64 {
 type Cursor struct {
 	s   *Stream
 	pos Offset
+
+	remote bool   // its consumer is a replica or an observer
+	acked  Offset // what that consumer is known to have
+	// catchUp is set while the consumer reads retained bytes, which are not part of its output buffer.
+	catchUp *spool.Reader
 }
 
 // Open returns a cursor at offset from, or false if the offset is outside the backlog or the stream is
 // inactive. The caller must close the cursor.
 func (s *Stream) Open(from Offset) (*Cursor, bool) {
-	if !s.active || from < s.ring.first || from > s.ring.end {
+	if from < s.ring.first {
 		return nil, false
 	}
-	c := &Cursor{s: s, pos: from}
+	return s.open(from, false)
+}
+
+// open is like Open, but also accepts a retained offset.
+func (s *Stream) open(from Offset, remote bool) (*Cursor, bool) {
+	if !s.active || from < s.oldest() || from > s.ring.end {
+		return nil, false
+	}
+	c := &Cursor{s: s, pos: from, remote: remote, acked: from}
+	if from < s.ring.first {
+		c.beginCatchUp()
+	}
 	s.cursors = append(s.cursors, c)
 	return c, true
 }
@@ -295,6 +347,9 @@ func (s *Stream) Open(from Offset) (*Cursor, bool) {
 // Next returns up to one block of unread bytes, or none at the end of the stream. They are valid until
 // the stream is next modified.
 func (c *Cursor) Next() []byte {
+	if c.pos < c.s.ring.first {
+		return c.catchUp.At(c.s.retention.spool, int64(c.pos)) // if nil, Options.Wake follows
+	}
 	p, _ := c.s.ring.at(c.pos)
 	return p
 }
@@ -315,6 +370,9 @@ func (c *Cursor) Advance(n int) {
 	c.pos += Offset(n)
 	if c.pos > c.s.ring.end {
 		panic("replication: cursor moved past the end of the stream")
+	}
+	if c.catchUp != nil && c.pos >= c.s.ring.first && c.Lag() <= c.s.size {
+		c.catchUp = nil
 	}
 	if c.pos-c.s.ring.first >= blockSize {
 		c.s.trim()

@@ -101,6 +101,7 @@ func (s *Server) writeResumption(c *session, tableID resume.ID, first uint64, ge
 		c.Wrote() // WAIT covers the session's writes on earlier connections
 	}
 	if r.NewTable {
+		s.repl.Stream().PinNext()
 		s.changes.table.ChangeAll()
 	}
 	if isNew := generation == 1 && first == 0 && r.Next == 0; !isNew {
@@ -242,7 +243,9 @@ func (s *Server) flushWithReceipt() bool {
 // master, the AOF or an RDB file.
 func (s *Server) handleStreamMessage(message []byte) {
 	if resume.IsMessage(message) {
-		s.proxies.Apply(message)
+		if s.proxies.Apply(message) {
+			s.repl.Stream().PinNext()
+		}
 	} else if !s.restores.Hear(message) {
 		s.handleSlotMessage(string(message))
 	}

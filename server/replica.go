@@ -35,6 +35,8 @@ func (s *Server) initReplication() {
 		Trusts:   countsForWait,
 		Frozen:   func() bool { return !s.allows(admission.Control) },
 		Wake:     func() { s.replicator.Wake() },
+		Go:       s.loop.Go,
+		Space:    func() (dataset, free int64) { return s.space.Used(), s.disk.Free() },
 		PID:      os.Getpid(),
 		Version:  replicaVersion,
 		Dial:     s.transport.DialReplication,

@@ -94,13 +94,22 @@ func (c *session) streamed(p []byte, isCommand bool) {
 		framing = framing || c.lastCmd != nil && c.lastCmd.Parent != nil && c.lastCmd.Parent.Name == "CLUSTER" && !c.lastCmd.Has(command.Write)
 		unknown := c.lastCmd == nil || c.lastCmd.Run == nil // an unknown command would make the AOF unloadable
 		s.aof.Applied(s.link.Offset(), p, framing || unknown)
-		noChange := framing || c.lastCmd != nil && (c.lastCmd.Name == "PUBLISH" || c.lastCmd.Name == "SELECT" || c.ranTableMessage())
+		noChange := framing || c.lastCmd != nil && (changesNoData(c.lastCmd) || c.multi == nil && c.ranTableMessage())
 		if s.link.Applied(p, c.ctx.DBIndex, c.multi != nil, noChange) {
 			s.wakeReplicas()
 		}
 		// Serve blocked clients last, so that their writes follow the master's command in the AOF.
 		s.keyWaits.Serve()
 	}
+}
+
+// changesNoData reports whether a replicated command is a message, or only gives context to other commands.
+func changesNoData(cmd *command.Command) bool {
+	switch cmd.Name {
+	case "PUBLISH", "SPUBLISH", "SELECT", "MULTI", "EXEC":
+		return true
+	}
+	return false
 }
 
 // recordSkipped records a failed command if it came from the master.

@@ -392,6 +392,7 @@ func (s *Server) cleanup() {
 	s.listeners.Close()
 	s.http.Close()
 	s.sessions.Each(func(c *session) { c.close(disconnect.Shutdown) })
+	s.repl.Shutdown()
 	s.loop.Wait()
 	s.heartbeats.publisher.Wait()
 	s.aof.Close()

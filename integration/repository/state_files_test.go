@@ -24,6 +24,7 @@ func fileWriters() map[string]string {
 	)
 	return map[string]string{
 		"internal/acl/run.go:Env.save":                          operators,
+		"replication/internal/spool/spool.go:createUnlinked":    temporary,
 		"replication/receive.go:handshake.receive":              temporary,
 		"sentinel/config/rewrite.go:Conf.ForgetSentinels":       offline,
 		"sentinel/config/rewrite.go:Conf.Rewrite":               conf,

@@ -126,6 +126,15 @@ func New(host Host, cfg *config.Config, log *zerolog.Logger, l *loop.Loop, repl 
 	a := &File{Disk: aof.Disk{}, Ops: new(diskwait.Tracker), host: host, cfg: cfg, log: log, loop: l, repl: repl, checked: new(atomic.Pointer[aof.Folder]),
 		latency: &diskLatency{blocked: func(time.Duration) {}, starting: func() {}}, result: make(chan result, 8), fastSyncsNeeded: FirstDoubts, rewrites: history{took: -1}}
 	repl.Stream().OnFraming(a.Skip)
+	repl.Stream().OnSeek(func(to replication.Offset, db int) {
+		for _, t := range a.appenders() {
+			if t != nil {
+				a.drainStream(t)
+				t.seek(to, db, a.latency.running)
+			}
+		}
+		a.synced = min(a.synced, to)
+	})
 	return a
 }
 
@@ -255,7 +264,7 @@ func (a *File) drainStream(t *appender) {
 	if began == 0 {
 		t.since = a.loop.TurnMono
 	}
-	t.offsetDirty = t.offsetDirty || t.buf.Len() > began || t.cursor.Pos() > from && a.repl.IsMaster()
+	t.offsetDirty = t.offsetDirty || t.buf.Len() > began || t.cursor.Pos() > from && (a.repl.IsMaster() || t.passedCheckpoint(from, a.repl.Stream().Size()))
 }
 
 // appendPrefix appends what must precede an iteration's writes: a timestamp annotation, if enabled, and

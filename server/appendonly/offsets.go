@@ -42,10 +42,13 @@ func (a *File) Durable(offset replication.Offset) bool {
 // resend them.
 func (a *File) annotateOffset(t *appender, atEnd bool) {
 	t.offsetDirty, t.annotatedAt = false, a.loop.TurnMono
-	id := a.repl.Stream().ID()
+	id, hasCommands := a.repl.Stream().ID(), t.buf.Len() > 0
 	at := aof.StreamPos{ID: string(id), Offset: int64(t.cursor.Pos()), DB: max(a.host.StreamDB(), 0)}
 	if d := a.repl.Stream().Dataset(); a.repl.RecordsLineage() && (t.lineageID != id || t.skipped != d.Skipped) {
 		t.buf.Tail, t.lineageID, t.skipped = aof.AppendLineage(t.buf.Tail, d), id, d.Skipped
+	}
+	if s := a.repl.Stream(); hasCommands && a.repl.RecordsLineage() && s.Written() < t.cursor.Pos() && !s.Pinned() {
+		t.buf.Tail = aof.AppendWritten(t.buf.Tail, int64(s.Written()))
 	}
 	if batched := a.cfg.AppendFsync == config.FsyncAlways && a.Flushes(); batched != t.batched {
 		t.batched, t.annotatedID = batched, ""
@@ -62,3 +65,24 @@ func (a *File) annotateOffset(t *appender, atEnd bool) {
 
 // prepareWrite makes the next write a checksummed batch, if the buffered data ends with a position for one.
 func (t *appender) prepareWrite() { t.log.SetBatched(t.batched && !t.offsetDirty) }
+
+// passedCheckpoint reports whether t has entered another quarter of a backlog since the offset from. A replica then
+// records its offset even without a write, because its master could not resend arbitrarily many GETACKs.
+func (t *appender) passedCheckpoint(from replication.Offset, backlogSize int64) bool {
+	interval := replication.Offset(max(backlogSize/4, 1))
+	return t.cursor.Pos()/interval != from/interval
+}
+
+// seek prepares t for the stream's move to another offset, at which db is selected. Later offsets will belong to
+// other bytes, so neither t nor its running jobs may report them as durable.
+func (t *appender) seek(to replication.Offset, db int, running []*job) {
+	for _, p := range []*Place{&t.written, &t.synced, &t.releasable} {
+		p.At = min(p.At, to)
+	}
+	for _, j := range running {
+		if j.appender == t {
+			j.end.At = min(j.end.At, to)
+		}
+	}
+	t.db, t.skips, t.lineageID, t.offsetDirty = db, nil, "", true
+}

@@ -64,6 +64,7 @@ func table() map[string][]fieldMetric {
 
 	gauge("connected_slaves", "replicas", "Connected replicas.")
 	gauge("master_repl_offset", "replication_offset_bytes", "Current replication offset.")
+	gauge("vedette_retained_bytes", "replication_retained_bytes", "Replication stream retained beyond the backlog for absent replicas and backup streams.")
 	put("master_link_status", web.Gauge(prefix+"master_link_up", "1 if this replica is connected to its master."),
 		func(text string) (float64, bool) { return float64(bit.Of(text == "up")), true })
 	put("master_last_io_seconds_ago", web.Gauge(prefix+"master_last_io_seconds", "Time since data was last received from the master."), parseNonNegative)

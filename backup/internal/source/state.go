@@ -110,8 +110,14 @@ func (s *State) IsMaster() bool { return s.Role == info.RoleMaster }
 // HasObservers reports whether the server can send its stream without counting the reader as a replica.
 func (s *State) HasObservers() bool { return s.Fields["connected_observers"] != "" }
 
+// retainedField is reported by the servers that also accept the replication ID of any ancestor.
+const retainedField = "vedette_retained_bytes"
+
 // History returns the replication IDs from which the server accepts a partial resync, and its offset.
 func (s *State) History() lineage.Dataset {
+	if s.Fields[retainedField] != "" && s.Dataset.Known() {
+		return lineage.Dataset{Chain: s.Dataset.Chain.Continuous(), Offset: s.MasterOffset, Written: s.MasterOffset}
+	}
 	return lineage.FromInfo(s.ReplID, s.ReplID2, s.MasterOffset, s.SecondOffset)
 }
 
@@ -128,7 +134,7 @@ func (s *State) HasBacklog() bool { return s.Fields["repl_backlog_active"] == "1
 
 // BacklogStart returns the oldest offset from which the server can send its stream.
 func (s *State) BacklogStart() int64 {
-	return info.Int(s.Fields["repl_backlog_first_byte_offset"], 0) - 1
+	return info.Int(s.Fields["repl_backlog_first_byte_offset"], 0) - 1 - info.Int(s.Fields[retainedField], 0)
 }
 
 // OnlineReplicas returns the addresses of the replicas that have synced, the most current first.

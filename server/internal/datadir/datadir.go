@@ -80,6 +80,9 @@ func (w *Watch) persistenceEnabled() bool { return w.cfg.AppendOnly || len(w.cfg
 // minFreeBytes is the free space below which the next AOF write is expected to fail.
 const minFreeBytes = 64 << 10
 
+// Free returns the free space in bytes, or -1 if it is unknown.
+func (w *Watch) Free() int64 { return w.free }
+
 // Full reports whether the disk is known to have no room for the next write.
 func (w *Watch) Full() bool { return w.free >= 0 && w.free < minFreeBytes }
 

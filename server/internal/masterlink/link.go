@@ -60,6 +60,7 @@ type Link struct {
 	db        int         // database selected by the master's stream
 	noDB      bool        // the selected database does not exist here
 	unapplied rope.Buffer // stream bytes of the master's open transaction
+	changes   bool        // unapplied modifies data
 	ackDue    bool        // send the master an ACK in this iteration
 
 	// Replicated commands that failed since the last full sync, including unknown commands.

@@ -26,6 +26,15 @@ func (l *Link) Synced(db, recorded int) {
 	l.skipped, l.skippedNames = 0, nil
 }
 
+// SelectDB sets the selected database after the stream has moved to another offset.
+func (l *Link) SelectDB(db int) {
+	if db >= l.databases {
+		l.db, l.noDB = 0, true
+	} else if db != l.db {
+		l.db, l.noDB = db, false
+	}
+}
+
 // InheritDB makes the master link, the stream and the AOF agree on the selected database after a
 // demotion, because a partial resync does not repeat the SELECT.
 func (l *Link) InheritDB() {
@@ -53,7 +62,7 @@ func (l *Link) Applied(p []byte, db int, inMulti, noChange bool) bool {
 	l.db = db
 	switch large := len(p) >= rope.Large; {
 	case large || inMulti || l.unapplied.Len() > 0:
-		noChange = noChange && l.unapplied.Len() == 0
+		l.changes = !noChange || l.changes && l.unapplied.Len() > 0
 		if large {
 			l.unapplied.Share(p)
 		} else {
@@ -62,7 +71,7 @@ func (l *Link) Applied(p []byte, db int, inMulti, noChange bool) bool {
 		if inMulti {
 			return false
 		}
-		l.repl.Stream().AppendBuffer(&l.unapplied, !noChange)
+		l.repl.Stream().AppendBuffer(&l.unapplied, l.changes)
 		l.repl.Stream().SetDB(db)
 		l.unapplied.Reset()
 	case noChange:

@@ -173,8 +173,13 @@ func (p *Sessions) RoleChanged(master bool) {
 	}
 }
 
-// Apply applies an update of the table from the master, the AOF or an RDB file.
-func (p *Sessions) Apply(message []byte) { p.table.Apply(message, p.loop.TurnMono) }
+// Apply applies an update of the table from the master, the AOF or an RDB file, and reports whether the
+// table's ID changed.
+func (p *Sessions) Apply(message []byte) (newID bool) {
+	before := p.table.ID()
+	p.table.Apply(message, p.loop.TurnMono)
+	return p.table.ID() != before
+}
 
 // Snapshot returns the updates that rebuild the table.
 func (p *Sessions) Snapshot() iter.Seq[[]byte] { return p.table.Snapshot() }

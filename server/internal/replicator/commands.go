@@ -70,7 +70,7 @@ func (d *Driver) Handshake(ctx *command.Ctx, peer *replication.Peer, addr func()
 		ctx.Out.Status(fmt.Sprint(term))
 	case len(args) == 2 && resp.Is(args[0], "lineage") && !isLoading:
 		d.Node.Introduced(peer, addr(), d.loop.Now())
-		ctx.Out.Status(d.Node.Stream().Dataset().String())
+		ctx.Out.Status(d.Node.Stream().DescribeTo(string(args[1]), d.Node.IsMaster()))
 	case len(args) == 2 && resp.Is(args[0], "cluster-node") && d.Cluster != nil:
 		if isLoading { // the reply would be misleading: the startup gate closes only after loading
 			return true, resp.ErrLoading

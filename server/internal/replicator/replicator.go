@@ -90,6 +90,7 @@ func (d *Driver) RestoreHistory(l *loading.Result, fromAOF bool) (asMaster bool)
 	// A restarted master whose role is unconfirmed also needs the stream's selected database: it may be
 	// demoted and resync from this position.
 	d.Link.RestoreDB(l.At.DB, l.StreamDB)
+	stream.RestoreDB(l.At.DB)
 	if !asMaster {
 		stream.SetDB(l.At.DB)
 		d.resumable = true
@@ -178,6 +179,8 @@ func (d *Driver) Apply() {
 			d.Link.Cancel(a.Attempt)
 		case replication.OpenMaster:
 			d.host.OpenMaster(a.Link)
+		case replication.SelectDB:
+			d.Link.SelectDB(a.DB)
 		case replication.CloseMaster:
 			d.host.CloseMaster()
 		case replication.SendAck:

@@ -2,6 +2,7 @@ package aof
 
 import (
 	"bytes"
+	"strconv"
 
 	"github.com/vedette-ha/vedette/internal/lineage"
 )
@@ -13,6 +14,15 @@ const lineagePrefix = "LINEAGE "
 // AppendLineage appends d, the dataset's replication history, as an AOF annotation.
 func AppendLineage(b []byte, d lineage.Dataset) []byte {
 	return append(b, "#"+lineagePrefix+d.String()+"\r\n"...)
+}
+
+// writtenPrefix starts an annotation that holds the offset after the last write. It precedes a position that is
+// beyond that offset, so that the bytes in between do not count as writes after a restart.
+const writtenPrefix = "WRITTEN "
+
+// AppendWritten appends the offset after the last write as an AOF annotation.
+func AppendWritten(b []byte, offset int64) []byte {
+	return append(strconv.AppendInt(append(b, "#"+writtenPrefix...), offset, 10), "\r\n"...)
 }
 
 // Trail tracks a dataset's lineage (replication history) while its files are loaded. Unlike a
@@ -31,6 +41,12 @@ func (t *Trail) Remark(annotation []byte) {
 	}
 	d := &t.Dataset
 	if !d.Known() {
+		return
+	}
+	if text, ok := bytes.CutPrefix(annotation, []byte(writtenPrefix)); ok {
+		if n, err := strconv.ParseUint(string(text), 10, 62); err == nil {
+			d.Offset, d.Written, t.Extra = max(d.Offset, int64(n)), max(d.Written, int64(n)), 0
+		}
 		return
 	}
 	at, _, ok := parsePosition(annotation)

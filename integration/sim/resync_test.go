@@ -1,0 +1,82 @@
+package sim
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+)
+
+// withoutFullSync runs faults in no-loss mode. The servers must then converge by partial resyncs.
+func withoutFullSync(t *testing.T, seed uint64, faults func(c *cluster, a *application)) {
+	withReferenceTiming(t, seed, func(c *cluster, a *application) {
+		count := func() int {
+			return c.fullSyncsOfReplicas() + strings.Count(c.nodes[0].log.String(), "Full resync from master")
+		}
+		before := count()
+		faults(c, a)
+		c.await(settleTime, "convergence", c.checkConverged)
+		a.longestPause(100 * time.Millisecond)
+		c.await(settleTime, "caught-up replicas", func() string { return c.checkReplication(c.node(c.currentMaster())) })
+		if a.checkData(true); count() > before {
+			t.Errorf("%d full syncs", count()-before)
+		}
+	})
+}
+
+func TestAbsentServerResyncsPartially(t *testing.T) {
+	for _, tt := range [][2]string{{"shutdown n3", "start n3"}, {"crash n1", "start n1"}, {"part n3", "heal"}, {"pause n3", "resume n3"}} {
+		t.Run(tt[0], func(t *testing.T) {
+			withoutFullSync(t, 1, func(c *cluster, a *application) {
+				c.inject(tt[0])
+				a.longestPause(time.Second)
+				for i := range 35 {
+					c.command(c.currentMaster(), "SET", fmt.Sprint("k", i), strings.Repeat("v", 300<<10))
+					time.Sleep(2 * time.Second)
+				}
+				c.inject(tt[1])
+				if pause := a.longestPause(12 * time.Second); pause > 50*time.Millisecond {
+					t.Errorf("writes paused for %v", pause)
+				}
+				if left := c.infoField(c.node(c.currentMaster()), "replication", "vedette_retained_bytes"); left != "0" {
+					t.Errorf("%s bytes remain retained", left)
+				}
+			})
+		})
+	}
+}
+
+func TestTwoMissedFailovers(t *testing.T) {
+	withoutFullSync(t, 1, func(c *cluster, a *application) {
+		c.inject("crash n3")
+		for _, want := range []*node{c.nodes[1], c.nodes[0]} {
+			a.longestPause(3 * time.Second)
+			c.inject("failover s1")
+			if a.longestPause(3 * time.Second); c.currentMaster() != want.addr() {
+				t.Fatalf("the master is %s", c.currentMaster())
+			}
+		}
+		c.inject("start n3")
+	})
+}
+
+// The servers stop with different amounts of PINGs and GETACKs, and start in any order.
+func TestRestartOfAllServersNeedsNoFullSync(t *testing.T) {
+	for i, order := range []string{"123", "132", "213", "231", "312", "321"} {
+		t.Run(order, func(t *testing.T) {
+			withoutFullSync(t, uint64(i), func(c *cluster, _ *application) {
+				for range 20 {
+					c.command(c.nodes[0].addr(), "GET", "k")
+					time.Sleep(30 * time.Millisecond)
+				}
+				for _, n := range order {
+					c.inject("crash n" + string(n))
+				}
+				for _, n := range order {
+					time.Sleep(time.Duration(i) * 400 * time.Millisecond)
+					c.inject("start n" + string(n))
+				}
+			})
+		})
+	}
+}
