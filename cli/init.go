@@ -25,7 +25,7 @@ func initCommand(std Streams) *cli.Command {
 		Usage: "write the bundles for a secure deployment; change its hosts; renew certificates; back it up; rebuild it",
 		UsageText: "vedette init [option ...] HOST[@ZONE] HOST[@ZONE] HOST[@ZONE] ...\n" +
 			"vedette init [option ...] HOST[@ZONE] HOST[@ZONE] --witness HOST[@ZONE]\nvedette init --add [--witness] HOST[@ZONE] ...\n" +
-			"vedette init --replace OLD-HOST [NEW-HOST[@ZONE]]\nvedette init --remove HOST\nvedette init --renew\nvedette init --update [--dry-run]\n" +
+			"vedette init --replace OLD-HOST [NEW-HOST[@ZONE]]\nvedette init --remove HOST\nvedette init --renew\nvedette init --update [--drop-save-points] [--dry-run]\n" +
 			"vedette init --client USER\nvedette init --backup LOCATION\nvedette init --rebuild [--from LOCATION] [--at TIME] [--dry-run] [NEW-HOST[@ZONE] ...]",
 		Description:  initDescription,
 		OnUsageError: badUsage,
@@ -38,6 +38,7 @@ func initCommand(std Streams) *cli.Command {
 			switchFlag("remove", "remove a host whose services have been stopped"),
 			switchFlag("renew", "issue new certificates for all hosts and clients"),
 			switchFlag("update", "give the directory and the running deployment what this version adds"),
+			switchFlag("drop-save-points", "with --update, stop saving dump.rdb beside the AOF"),
 			switchFlag("rebuild", "replace all hosts, after their loss, with new ones that start from a backup"),
 			switchFlag("dry-run", "with --update or --rebuild, show the changes without making them"),
 			&cli.StringFlag{Name: "valid-for", Value: "730d", Usage: "`PERIOD` for which certificates are valid"},
@@ -152,6 +153,8 @@ func runInit(c *cli.Context, std Streams) error {
 func checkInitFlags(c *cli.Context, modes []string) error {
 	rebuilds, backsUp := c.Bool("rebuild"), c.IsSet("backup")
 	switch {
+	case c.Bool("drop-save-points") && !c.Bool("update"):
+		return usagef("--drop-save-points applies only to --update")
 	case c.Bool("dry-run") && !c.Bool("update") && !rebuilds:
 		return usagef("--dry-run applies only to --update and --rebuild")
 	case c.IsSet("witness") && len(modes) > 0 && !c.Bool("add") && !rebuilds:

@@ -31,6 +31,9 @@ func updateDeployment(c *cli.Context, std Streams, d *bundle.Directory) error {
 	if err := consultDeployment(c, std, d, "update", d.Spec.Addrs(d.Spec.Ports.Sentinel)); err != nil {
 		return err
 	}
+	if c.Bool("drop-save-points") {
+		d.Spec.DropSavePoints()
+	}
 	added, err := d.Update(time.Now(), dryRun)
 	if err != nil {
 		return err
@@ -43,6 +46,10 @@ func updateDeployment(c *cli.Context, std Streams, d *bundle.Directory) error {
 	changed, failed := report.Lines(update.Changed), report.Lines(update.Failed)
 	section("Changed:", "Would change:", changed)
 	section("Kept, although the reference deployment differs:", "Would keep, although the reference deployment differs:", report.Lines(update.Kept))
+	if d.Spec.KeepsSavePoints && report.SavesBesideAOF {
+		say("The servers save dump.rdb up to once a minute, which recovery does not need and which can delay writes.")
+		say("Unless you copy that file as a backup, run: vedette init --update --drop-save-points")
+	}
 	section("Not updated:", "Cannot update:", failed)
 	switch pending := d.Spec.AppliedRevision != d.Spec.Revision; {
 	case len(failed) > 0:

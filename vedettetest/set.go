@@ -69,7 +69,7 @@ func (o *SetOptions) addDefaultLines() {
 	if o.Reference {
 		d := reference.Deployment{ExtraSentinelLines: o.Sentinel}
 		for _, s := range d.ServerSettings() {
-			server = append(server, s.Name+" "+s.Value)
+			server = append(server, s.Directive())
 		}
 		for _, s := range d.MasterSettings() {
 			sentinel = append(sentinel, fmt.Sprintf("sentinel %s %s %s", s.Name, o.Name, s.Value))

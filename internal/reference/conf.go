@@ -43,7 +43,7 @@ func (d *Deployment) ServerConf(p Process, master Addr) string {
 	d.listen(&w, p, "yes")
 	w.section("Settings and replication")
 	for _, s := range d.ServerSettings() {
-		w.line(s.Name, s.Value)
+		w.line(s.Directive())
 	}
 	if master != p.Addr {
 		w.line("replicaof", master.Host, master.Port)

@@ -5,6 +5,7 @@
 package reference
 
 import (
+	"cmp"
 	"strings"
 
 	"github.com/vedette-ha/vedette/internal/text/conf"
@@ -12,6 +13,9 @@ import (
 
 // Setting is a directive and its value.
 type Setting struct{ Name, Value string }
+
+// Directive returns the setting as a line of a data server's configuration.
+func (s Setting) Directive() string { return s.Name + " " + cmp.Or(s.Value, `""`) }
 
 // Features is a set of parts of the reference deployment.
 type Features uint32
@@ -35,6 +39,8 @@ const (
 	FastDetection
 	ProxyRelay   // local proxies may reach the master through a sentinel
 	ProxyTunnels // local and built-in proxies may send their clients through tunnels
+	SyncLimits   // the backlog, delay and output limit of replication suit a large dataset
+	NoSavePoints // no periodic RDB file beside the AOF. An existing deployment has to opt in
 
 	// Extensions are the features that Redis servers and Redis Sentinel lack.
 	Extensions = NoLoss | StartupGate | CrashTimeout | OwnClientList | ServerNoLoss | FastDetection | ProxyRelay | ProxyTunnels
@@ -44,7 +50,8 @@ const (
 // of every revision exist, and `vedette init --update` applies the difference between two renderings. So a
 // change to a released setting or user needs a new feature, in a new revision.
 func revisions() []Features {
-	return []Features{CrashTimeout | LocalProxy | SentinelTracking | OwnClientList, ServerNoLoss, BackupHost, FastDetection, ProxyRelay | ProxyTunnels}
+	return []Features{CrashTimeout | LocalProxy | SentinelTracking | OwnClientList, ServerNoLoss, BackupHost, FastDetection, ProxyRelay | ProxyTunnels,
+		SyncLimits, NoSavePoints}
 }
 
 // Revision returns the current revision of the reference. The first one is 0.
@@ -76,7 +83,8 @@ type Deployment struct {
 
 func (d *Deployment) has(f Features) bool { return d.Without&f == 0 }
 
-// ServerSettings returns the data servers' directives that are the same on every host.
+// ServerSettings returns the data servers' directives that are the same on every host. The values are
+// spelled as CONFIG GET shows them. docs/reference/defaults.md also explains the defaults that remain.
 func (d *Deployment) ServerSettings() (list []Setting) {
 	if d.has(AOF) {
 		// With any other policy, no-loss mode needs an operator after a power failure.
@@ -94,7 +102,26 @@ func (d *Deployment) ServerSettings() (list []Setting) {
 		// RQ's workers exit if CLIENT LIST fails, and the application's user lacks @admin.
 		list = append(list, Setting{"client-list-without-permission", "own"})
 	}
+	if d.has(SyncLimits) {
+		list = append(list, Setting{"repl-backlog-size", "16777216"}, Setting{"repl-diskless-sync-delay", "0"},
+			// A replica reads no stream during a full sync, which can take far more than the default 60 seconds.
+			Setting{"client-output-buffer-limit", "normal 0 0 0 slave 268435456 67108864 3600 pubsub 33554432 8388608 60"})
+	}
+	if d.has(NoSavePoints) && d.usesAOF() {
+		list = append(list, Setting{"save", ""})
+	}
 	return list
+}
+
+// usesAOF reports whether the data servers have appendonly yes, after the extra lines.
+func (d *Deployment) usesAOF() bool {
+	on := d.has(AOF)
+	for _, line := range d.ExtraServerLines {
+		if words, _ := conf.SplitArgs(strings.ToLower(line)); len(words) == 2 && words[0] == "appendonly" {
+			on = words[1] == "yes"
+		}
+	}
+	return on
 }
 
 // disablesNoLoss reports whether the extra lines override the sentinels' no-loss yes.

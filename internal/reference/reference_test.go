@@ -45,3 +45,12 @@ func TestServersStartInTheSentinelsMode(t *testing.T) {
 		}
 	}
 }
+
+// Without the AOF, the save points are all the persistence that a server has.
+func TestSavePointsStayWithoutAOF(t *testing.T) {
+	for i, d := range []Deployment{{}, {Without: AOF}, {ExtraServerLines: []string{`APPENDONLY "no"`}}} {
+		if dropped := strings.Contains(d.ServerConf(Process{}, Addr{}), "\nsave \"\"\n"); dropped != (i == 0) {
+			t.Errorf("%+v: the save points are dropped: %t", d, dropped)
+		}
+	}
+}

@@ -115,13 +115,14 @@ func (m *merge) mergeSetting(s state, want reference.Setting) []Step {
 	if s.Sentinel { // one that has just restarted may not have the operator's latest choice yet
 		live = m.managed.MasterOptions[want.Name]
 	}
-	step := Step{Process: s.Process, Text: "set " + want.Name + " " + want.Value, command: []any{"CONFIG", "SET", want.Name, want.Value}}
+	step := Step{Process: s.Process, Text: "set " + want.Directive(), command: []any{"CONFIG", "SET", want.Name, want.Value}}
 	switch {
 	case live.Value == want.Value:
 		return nil
 	case live.Value != cmp.Or(before, live.Default) || m.chosen(s.Process, want.Name),
+		want.Name == "save" && s.options["appendonly"].Value != "yes",              // its only persistence
 		want.Name == "no-loss" && m.managed.MasterOptions[want.Name].Value == "no": // disabled with SENTINEL SET
-		step = Step{Process: s.Process, Outcome: Kept, Text: fmt.Sprintf("%s %s (the reference has %s)", want.Name, live.Value, want.Value)}
+		step = Step{Process: s.Process, Outcome: Kept, Text: fmt.Sprintf("%s %s (the reference has %s)", want.Name, live.Value, cmp.Or(want.Value, `""`))}
 	case s.Sentinel:
 		step.command = []any{"SENTINEL", "SET", m.to.Master, want.Name, want.Value}
 	}

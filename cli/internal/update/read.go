@@ -13,6 +13,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/client"
 	"github.com/vedette-ha/vedette/internal/desired"
 	"github.com/vedette-ha/vedette/internal/desired/remote"
+	"github.com/vedette-ha/vedette/internal/reference"
 	"github.com/vedette-ha/vedette/internal/reference/bundle"
 	"github.com/vedette-ha/vedette/internal/resp"
 )
@@ -99,7 +100,7 @@ func (u *updater) read(ctx context.Context, p Process) (state, error) {
 		s.options = summary.MasterOptions
 		return s, err
 	}
-	for _, setting := range u.merge.to.ServerSettings() {
+	for _, setting := range new(reference.Deployment).ServerSettings() {
 		v, err := u.send(ctx, p, "CONFIG", "GET", setting.Name)
 		if err != nil {
 			return s, err

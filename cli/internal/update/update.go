@@ -24,6 +24,8 @@ type Options struct {
 type Report struct {
 	Processes []Process
 	Steps     []Step
+	// SavesBesideAOF is set if a data server had both the AOF and the default save points.
+	SavesBesideAOF bool
 }
 
 type updater struct {
@@ -42,6 +44,9 @@ func Run(ctx context.Context, d *admin.Deployment, o Options) (r Report, err err
 	}
 	states := u.readAll(ctx, r.Processes)
 	r.Steps = u.merge.plan(states)
+	r.SavesBesideAOF = slices.ContainsFunc(states, func(s state) bool {
+		return s.options["appendonly"].Value == "yes" && s.options["save"].Value == s.options["save"].Default
+	})
 	if o.DryRun || s.AppliedRevision == s.Revision {
 		return r, nil
 	}

@@ -18,6 +18,11 @@ server:
   config:
     startup-gate-timeout: 2147483647
     client-list-without-permission: own
+    # See docs/reference/defaults.md.
+    repl-backlog-size: 16777216
+    repl-diskless-sync-delay: 0
+    client-output-buffer-limit: normal 0 0 0 slave 268435456 67108864 3600 pubsub 33554432 8388608 60
+    save: "" # remove this line if you copy dump.rdb, or disable appendonly
 
 sentinel:
   masterConfig:

@@ -47,6 +47,9 @@ func TestLongUpdateDeployment(t *testing.T) {
 		}
 		return nil
 	})
+	const savePoints = "vedette cli -e -h 10.0.0.1 -p 6379 config get save"
+	f.Run(savePoints+" | grep 3600", "vedette init --update | grep -e --drop-save-points")
+	f.Run("vedette init --update --drop-save-points", `test "$(`+savePoints+`)" = save`)
 	f.Run(harness.CodeOf(t, "how-to/install.md", "Connecting applications", "")...)
 
 	f.Run("for host in 10.0.0.1 10.0.0.2 10.0.0.3; do ssh $host systemctl kill vedette-server vedette-sentinel; done")

@@ -46,7 +46,7 @@ type Directory struct {
 func New(path string, spec Spec, now time.Time) (d *Directory, err error) {
 	spec.Format, spec.ID = format, randomHex(8)
 	spec.adoptCurrentRevision()
-	spec.AppliedRevision = spec.Revision
+	spec.AppliedRevision, spec.KeepsSavePoints = spec.Revision, false
 	if err := spec.Validate(); err != nil {
 		return nil, err
 	}

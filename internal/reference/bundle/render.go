@@ -54,6 +54,7 @@ func (s *Spec) adoptCurrentRevision() {
 	if !s.HasApplicationBundle() {
 		s.HostOwnsApplicationTar = s.index(applicationName) >= 0 || slices.Contains(s.Retired, applicationName)
 	}
+	s.KeepsSavePoints = s.KeepsSavePoints || hasSavePoints(s.Revision)
 	s.Revision = reference.Revision()
 }
 

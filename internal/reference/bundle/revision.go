@@ -41,6 +41,20 @@ func (d *Directory) Update(now time.Time, dryRun bool) (added []string, err erro
 	return added, d.Save(now, false)
 }
 
+func hasSavePoints(revision int) bool {
+	return reference.AddedAfter(revision)&reference.NoSavePoints != 0
+}
+
+// DropSavePoints makes the next [Directory.Update] include [reference.NoSavePoints]. That is the operator's
+// choice, because a script may be copying dump.rdb.
+func (s *Spec) DropSavePoints() {
+	s.adoptCurrentRevision()
+	for s.KeepsSavePoints && !hasSavePoints(s.AppliedRevision) {
+		s.AppliedRevision--
+	}
+	s.KeepsSavePoints = false
+}
+
 // addSecrets completes d.Secrets, and returns the files of those that are new. An interrupted update may
 // have written some, and the running processes may have them.
 func (d *Directory) addSecrets() (files map[string][]byte, err error) {

@@ -57,6 +57,8 @@ type Spec struct {
 	// process has. They differ during an update.
 	Revision        int `json:"revision,omitempty"`
 	AppliedRevision int `json:"applied_revision,omitempty"`
+	// KeepsSavePoints is set if the deployment is older than [reference.NoSavePoints], and has not opted in.
+	KeepsSavePoints bool `json:"keeps_save_points,omitempty"`
 	// HostOwnsApplicationTar means that a host named "application" had that file name first.
 	HostOwnsApplicationTar bool `json:"host_owns_application_tar,omitempty"`
 
@@ -227,7 +229,11 @@ func (s *Spec) validateSettings() error {
 
 // Reference returns the deployment as a revision of the reference configures it.
 func (s *Spec) Reference(revision int, secrets reference.Secrets) *reference.Deployment {
-	return &reference.Deployment{Master: s.Master, Quorum: len(s.Hosts)/2 + 1, Secrets: secrets, Without: reference.AddedAfter(revision),
+	without := reference.AddedAfter(revision)
+	if s.KeepsSavePoints {
+		without |= reference.NoSavePoints
+	}
+	return &reference.Deployment{Master: s.Master, Quorum: len(s.Hosts)/2 + 1, Secrets: secrets, Without: without,
 		ExtraServerLines: s.ServerSettings, ExtraSentinelLines: s.SentinelSettings}
 }
 
