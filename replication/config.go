@@ -88,6 +88,8 @@ type Options struct {
 	// starts a goroutine, are required.
 	Space func() (dataset, free int64)
 	Go    func(func())
+	// Leaving reports whether this replica is about to stop, and so asks to leave the in-sync set. It may be nil.
+	Leaving func() bool
 	// Version is sent to a master in REPLCONF version, unless it is "".
 	Version string
 	// AOFOffset returns the replication offset up to which the AOF is fsynced, or false if there is no

@@ -30,7 +30,7 @@ func (n *Node) ackCommand() []byte {
 	if n.fsyncs.report && n.noLoss.enabled {
 		args, n.fsyncs.report = append(args, "FSYNC", strconv.FormatInt(n.fsyncs.took.Microseconds(), 10)), false
 	}
-	return resp.AppendCommandString(nil, n.appendSeen(args)...)
+	return resp.AppendCommandString(nil, n.opt.appendLeaving(n.appendSeen(args))...)
 }
 
 // repeatInitialAck resends the ACK during the first second after a full sync. After a diskless sync the

@@ -241,9 +241,11 @@ func (n *Node) handleAck(r *Replica, args [][]byte, now time.Time) {
 		switch lower(args[i]) {
 		case "ack":
 			r.ackOffset = max(r.ackOffset, Offset(offset))
-			if r.hasAcked = true; r.cursor != nil {
+			if r.hasAcked, r.leaving = true, false; r.cursor != nil {
 				r.cursor.acked = max(r.cursor.acked, r.ackOffset)
 			}
+		case "leaving":
+			r.leaving = offset == 1
 		case "fack":
 			r.aofOffset = max(r.aofOffset, Offset(offset))
 		case "seen":

@@ -107,6 +107,12 @@ func (n *Node) maintainInSyncSet(now time.Time) {
 	if n.noLoss.proposal != nil || !n.inSyncSetStable(now) {
 		n.admitReplicas(now)
 		n.updateProposal(now)
+		n.eachConsumer(func(r *Replica) {
+			if r.leaving && n.noLoss.mayRelease(r) {
+				n.logf(Notice, "Replica %s is shutting down", r.Name())
+				n.drop(r, now)
+			}
+		})
 	}
 }
 
@@ -118,7 +124,7 @@ func (n *Node) inSyncSetStable(now time.Time) bool {
 		}
 	}
 	for _, r := range n.replicas {
-		if r.copyID != "" && r.hasAcked && n.noLoss.member(r.copyID) == nil && !n.staysOut(r, now) {
+		if r.leaving || r.copyID != "" && r.hasAcked && n.noLoss.member(r.copyID) == nil && !n.staysOut(r, now) {
 			return false
 		}
 	}
@@ -167,7 +173,7 @@ func (n *Node) admitReplicas(now time.Time) {
 	})
 	end := n.stream.Offset()
 	for _, r := range n.replicas {
-		if r.copyID == "" || !r.hasAcked || r.state != Online || end-r.ackOffset > maxJoinLag ||
+		if r.copyID == "" || r.leaving || !r.hasAcked || r.state != Online || end-r.ackOffset > maxJoinLag ||
 			k.member(r.copyID) != nil || len(k.members) >= maxMembers || n.staysOut(r, now) {
 			continue
 		}
@@ -215,6 +221,10 @@ func (n *Node) updateProposal(now time.Time) {
 				reason = "silent"
 				k.backOff(m.ID, now)
 			}
+			continue
+		// An unresponsive member goes first, because the set may have room for only one removal.
+		case n.replicaByCopyID(m.ID).isLeaving() && m.ID != k.copyID && k.committedSize()-removed > k.minReplicas+1 && !n.hasUnresponsiveMember(now):
+			removed, reason = removed+1, "stopping"
 			continue
 		case n.shouldLeaveAsSlow(m, removed, now):
 			removed, reason = removed+1, "slow"

@@ -60,6 +60,7 @@ type Replica struct {
 
 	copyID        string // identifies its dataset in the in-sync set; "" outside no-loss mode
 	hasAcked      bool   // it has sent at least one ACK
+	leaving       bool   // its last ACK asked to leave the in-sync set
 	toldConfirmed Offset // the confirmed offset that was last announced to it; 0 if none
 	addrChecked   bool   // its address has been compared with the one in the in-sync set
 }

@@ -33,6 +33,7 @@ func (s *Server) initReplication() {
 		Preempt:  s.snap.Preempt,
 		Log:      replicator.Log(&s.log),
 		Trusts:   countsForWait,
+		Leaving:  func() bool { return s.shutdown.Leaving() },
 		Frozen:   func() bool { return !s.allows(admission.Control) },
 		Wake:     func() { s.replicator.Wake() },
 		Go:       s.loop.Go,

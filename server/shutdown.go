@@ -8,6 +8,7 @@ import (
 	"github.com/vedette-ha/vedette/replication"
 	"github.com/vedette-ha/vedette/server/command"
 	"github.com/vedette-ha/vedette/server/config"
+	"github.com/vedette-ha/vedette/server/internal/disconnect"
 	"github.com/vedette-ha/vedette/server/internal/shutdown"
 )
 
@@ -43,6 +44,14 @@ type shutdownHost struct{ s *Server }
 func (h shutdownHost) NotifySentinels(note string) int { return h.s.notifySentinels(note) }
 func (h shutdownHost) ApplyActions()                   { h.s.replicator.Apply() }
 func (h shutdownHost) WakeReplicas()                   { h.s.wakeReplicas() }
+func (h shutdownHost) ResumeLink()                     { h.s.link.ConnectDeferred() }
+
+func (h shutdownHost) DisconnectMaster() {
+	if s := h.s; s.master != nil && !s.scripts.busy.on { // a busy script may be the master's
+		s.master.close(disconnect.Replication)
+		s.replicator.Apply()
+	}
+}
 
 func (h shutdownHost) HasSentinels() (found bool) {
 	h.s.sessions.Each(func(c *session) { found = found || c.sentinel })

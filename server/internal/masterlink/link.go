@@ -54,6 +54,7 @@ type Link struct {
 	databases int // number of databases that SELECT accepts
 
 	attempts      map[*replication.Attempt]context.CancelFunc
+	deferred      *replication.Attempt  // not started, because the server was stopping
 	changesAtSync int                   // Host.Changes at the end of the last full sync
 	watch         atomic.Pointer[watch] // nil on a master
 
@@ -76,7 +77,8 @@ func New(host Host, cfg *config.Config, log *zerolog.Logger, l *loop.Loop, repl 
 
 // Connect connects to the master on a new goroutine.
 func (l *Link) Connect(a *replication.Attempt) {
-	if l.host.Stopping() {
+	if l.deferred = nil; l.host.Stopping() {
+		l.deferred = a
 		return
 	}
 	ctx, cancel := context.WithCancel(l.loop.Context())
@@ -96,6 +98,13 @@ func (l *Link) Connect(a *replication.Attempt) {
 	})
 }
 
+// ConnectDeferred starts the attempt that Connect put off for a shutdown, which has been canceled.
+func (l *Link) ConnectDeferred() {
+	if l.deferred != nil {
+		l.Connect(l.deferred)
+	}
+}
+
 // diagnoseTLSMismatch logs a hint if the handshake failed because the master expects TLS.
 func (l *Link) diagnoseTLSMismatch(ctx context.Context, addr string, err error) {
 	var mismatch tlsconfig.TLSMismatchError
@@ -113,6 +122,9 @@ func (l *Link) attempted(a *replication.Attempt, o replication.Outcome, err erro
 
 // Cancel aborts a connection attempt, if it is still running.
 func (l *Link) Cancel(a *replication.Attempt) {
+	if l.deferred == a {
+		l.deferred = nil
+	}
 	if cancel := l.attempts[a]; cancel != nil {
 		cancel()
 	}

@@ -9,7 +9,8 @@ import (
 	"github.com/vedette-ha/vedette/server/config"
 )
 
-// handover is the first phase of a SIGTERM shutdown: a monitored master requests a planned failover
+// handover is the first phase of a SIGTERM shutdown, and of any planned stop in no-loss mode: a monitored
+// master requests a planned failover
 // from the sentinels and keeps serving until a replica is promoted. The sentinels may decline or be
 // shutting down too, so the wait is short unless a failover starts.
 type handover struct {
@@ -66,11 +67,12 @@ func (s *Sequence) expectsSuccessor() bool {
 		return s.cluster.Retiring()
 	case h.direct:
 		return s.repl.FailoverState() != replication.NoFailover
-	case s.cluster != nil && !s.cluster.Myself().IsMaster():
-		return false
+	case s.cluster != nil && !s.cluster.Myself().IsMaster() && !h.done:
+		s.MasterChanged() // a cluster node gets no REPLICAOF
+		return h.done && s.repl.Keeping()
 	case h.done:
-		// In no-loss mode, the new master's writes wait for a member that has yet to connect, but not for one
-		// that disconnects.
+		// In no-loss mode, the new master's writes wait for a member that has yet to connect. Once connected,
+		// this server can leave the in-sync set.
 		return s.repl.Keeping() && s.repl.LinkState() < replication.LinkTransfer && now < h.giveUpAt
 	case s.repl.IsMaster() && len(s.repl.Replicas()) == 0 && !s.paused.Any():
 		return false

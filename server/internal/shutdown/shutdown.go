@@ -1,5 +1,6 @@
-// Package shutdown sequences a graceful stop of the data server: a master hands its role over, pauses writes
-// until its replicas have caught up, saves, and exits. shutdown-timeout bounds the waits.
+// Package shutdown sequences a graceful stop of the data server: a master hands its role over, or pauses writes
+// until its replicas have caught up; a replica leaves the in-sync set. Only then does the server save and exit.
+// shutdown-timeout bounds the waits.
 package shutdown
 
 import (
@@ -25,6 +26,10 @@ type Host interface {
 	ApplyActions()
 	// WakeReplicas has the replication stream sent at the end of the event-loop iteration.
 	WakeReplicas()
+	// DisconnectMaster closes the link to the master, if there is one.
+	DisconnectMaster()
+	// ResumeLink starts the connection attempt that was put off while [Sequence.Stopping].
+	ResumeLink()
 	// Persist brings the data files up to date, and reports whether the server may exit.
 	Persist(config.ShutdownOn) bool
 	// Exiting is the last step: it records the stop, and sends what the sockets accept.
@@ -44,6 +49,7 @@ type Sequence struct {
 	cluster *node.Node // nil outside cluster mode
 
 	pending   *pending // nil unless a shutdown is waiting
+	finishing bool     // Finish is running
 	stopCause error    // set once context cancellation has been handled
 }
 
@@ -54,6 +60,7 @@ type pending struct {
 	target   replication.Offset // offset that replicas must acknowledge
 	timer    *loop.Timer
 	handover *handover // non-nil while waiting for a planned failover
+	leaving  bool      // waiting to be removed from the in-sync set
 }
 
 // New returns a sequence that has not begun. cluster is nil outside cluster mode.
@@ -73,7 +80,9 @@ func (s *Sequence) WantsSuccessor() bool {
 }
 
 // Stopping reports whether the server is about to exit and should start no new work.
-func (s *Sequence) Stopping() bool { return s.loop.Stopped || s.Pending() && !s.HandingOver() }
+func (s *Sequence) Stopping() bool {
+	return s.loop.Stopped || s.finishing || s.Pending() && !s.HandingOver()
+}
 
 // AppendInfo appends the time left, if a shutdown is waiting, to INFO server.
 func (s *Sequence) AppendInfo(b []byte) []byte {
@@ -125,7 +134,10 @@ func ParseArgs(args [][]byte) (opt config.ShutdownOn, abort bool, err error) {
 
 // Begin stops the server, after any failover or replica catch-up. It returns false if the
 // shutdown fails.
-func (s *Sequence) Begin(opt config.ShutdownOn) bool {
+func (s *Sequence) Begin(opt config.ShutdownOn) bool { return s.begin(opt, true) }
+
+// begin implements Begin. Only a stop that an operator has planned waits for the sentinels in no-loss mode.
+func (s *Sequence) begin(opt config.ShutdownOn, planned bool) bool {
 	s.log.Warn().Msg("User requested shutdown...")
 	if opt&config.ShutdownFailover == 0 && s.unsafeToStop(opt) {
 		return false
@@ -134,6 +146,9 @@ func (s *Sequence) Begin(opt config.ShutdownOn) bool {
 		return true
 	}
 	timeout := time.Duration(s.cfg.ShutdownTimeout) * time.Second
+	if planned && (s.repl.Leads() && s.beginHandover(opt) || s.beginLeave(opt, timeout)) {
+		return true
+	}
 	if s.cluster != nil && opt&config.ShutdownNow == 0 && timeout > 0 && s.cluster.Retire() {
 		s.pending = &pending{opt: opt, deadline: s.loop.Mono() + timeout}
 		s.pending.timer = s.loop.After(pollInterval, s.awaitSuccessor)
@@ -150,6 +165,13 @@ func (s *Sequence) awaitSuccessor() {
 		p.timer = s.loop.After(pollInterval, s.awaitSuccessor)
 		return
 	}
+	if !s.beginLeave(p.opt, leaveTimeout) {
+		s.proceed(p)
+	}
+}
+
+// proceed continues the shutdown after the wait p.
+func (s *Sequence) proceed(p *pending) {
 	s.pending = nil
 	if !s.drainAndStop(p.opt, max(p.deadline-s.loop.Mono(), 0)) {
 		s.pending = p
@@ -257,7 +279,13 @@ func (s *Sequence) Finish(opt config.ShutdownOn) bool {
 		s.log.Warn().Msg("Shutting down without a failover: no replica has taken over.")
 	}
 	s.logLagging()
-	if !s.host.Persist(opt) {
+	s.finishing = true
+	if s.repl.Keeping() { // if this server is still a member, its master must not wait for it during the save
+		s.host.DisconnectMaster()
+	}
+	persisted := s.host.Persist(opt)
+	if s.finishing = false; !persisted {
+		s.host.ResumeLink()
 		s.log.Warn().Msg("Errors trying to shut down the server. Check the logs for more information.")
 		return false
 	}
@@ -271,8 +299,9 @@ func (s *Sequence) Finish(opt config.ShutdownOn) bool {
 	return true
 }
 
-// stay makes this cluster node eligible for election again.
+// stay resumes replication, and makes this cluster node eligible for election again.
 func (s *Sequence) stay() {
+	s.host.ResumeLink()
 	if s.cluster != nil {
 		s.cluster.Stay()
 	}

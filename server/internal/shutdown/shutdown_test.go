@@ -22,6 +22,8 @@ type recorder struct {
 }
 
 func (*recorder) HasSentinels() bool           { return true }
+func (*recorder) DisconnectMaster()            {}
+func (*recorder) ResumeLink()                  {}
 func (*recorder) ApplyActions()                {}
 func (*recorder) WakeReplicas()                {}
 func (r *recorder) NotifySentinels(string) int { r.steps = append(r.steps, "notify"); return 1 }

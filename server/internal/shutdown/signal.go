@@ -17,7 +17,7 @@ func (s *Sequence) Signal(cause error) {
 		if errors.As(cause, &sig) {
 			s.beginFor(sig.Received())
 		} else if s.pending == nil {
-			s.Begin(config.ShutdownForce) // forced, because no later signal can retry it
+			s.begin(config.ShutdownForce, false) // forced, because no later signal can retry it
 		}
 		return
 	}

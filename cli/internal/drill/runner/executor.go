@@ -9,6 +9,7 @@ import (
 
 	"github.com/vedette-ha/vedette/internal/admin"
 	"github.com/vedette-ha/vedette/internal/drill"
+	"github.com/vedette-ha/vedette/internal/info"
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
@@ -68,10 +69,14 @@ func (h *executor) commands(ctx context.Context, o drill.Action) [][]any {
 		}
 		return [][]any{{"SENTINEL", "FAILOVER", h.name}}
 	case drill.Stop:
+		stop := []any{"SHUTDOWN", "SAVE"}
 		if h.aofEnabled(ctx, o.Node) { // the AOF already has all the data
-			return [][]any{{"SHUTDOWN", "NOSAVE"}}
+			stop[1] = "NOSAVE"
 		}
-		return [][]any{{"SHUTDOWN", "SAVE"}}
+		if v, _ := h.d.Data(ctx, o.Node, "INFO", "replication"); info.ParseServer(v.Text(), time.Now()).NoLoss.Leads {
+			stop = append(stop, "NOW") // a handover would not test the detection of a failure
+		}
+		return [][]any{stop}
 	case drill.StopSentinel:
 		return [][]any{{"SHUTDOWN"}}
 	case drill.Freeze:
