@@ -125,6 +125,9 @@ func (m *Machine) confirmation(w *watch, outcome string) Confirm {
 	default:
 		b.Outcome, b.Loss, b.Lineage.Provisional = outcome, w.judge.KnownLoss(n), w.judge.NewerDataMayExist(n)
 	}
+	if b.Outcome == "" && w.judge.GuaranteedComplete(n) { // neither a restore nor an uncompared restart
+		b.Lineage.ContinueLossless(l)
+	}
 	if m.quorum.PreLineage {
 		b.Outcome, b.Copy = "", ""
 	}

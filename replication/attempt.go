@@ -61,6 +61,7 @@ type Attempt struct {
 	// guarded makes the attempt reject a master that lacks some of this server's writes. No-loss mode
 	// detects a stale master by its term instead.
 	guarded bool
+	waiver  rescueWaiver
 	permit  *atomic.Value
 	refused atomic.Bool // the master was rejected because it lacks local writes
 	// verified is set once the master has passed the cluster node ID and staleness checks of
@@ -163,7 +164,7 @@ func newAttempt(n *Node, now time.Time) *Attempt {
 	}
 	if n.noLoss.enabled {
 		a.noLossCommand, a.minTerm, a.fenced = n.noLoss.handshakeCommand(n.conf.Durable), n.noLoss.highestTerm, n.noLoss.recovery.fenced
-		a.inherited = n.noLoss.inherited
+		a.inherited, a.waiver = n.noLoss.inherited, n.noLoss.waiver
 	}
 	if a.fenced {
 		a.rotateAnnounceTarget(n.noLoss.peers, n.link.failedAttempts)

@@ -126,6 +126,10 @@ func (h *handshake) saveRescueFile(ctx context.Context, full *FullSync) error {
 	}
 	full.discardsWrites = true
 	bytes := Offset(h.master.Lacks(h.local))
+	if h.waiver.covers(h.local, h.master, h.term) {
+		h.logf(Notice, "Discarding %d bytes of unacknowledged writes without a rescue file: every failover since was lossless", bytes)
+		return nil
+	}
 	if h.opt.Alone != nil {
 		h.opt.Alone(bytes)
 	}

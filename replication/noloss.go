@@ -45,6 +45,7 @@ type noLossMode struct {
 	// sentinel has assigned it a role since.
 	restored      bool
 	recovery      recovery
+	waiver        rescueWaiver
 	peers         string    // comma-separated addresses of its in-sync replicas when it was master
 	promisedUntil time.Time // the master's read lease forbids promotion before this time
 
@@ -304,6 +305,9 @@ func (n *Node) appendNoLossInfo(b []byte, now time.Time) []byte {
 		term--
 	}
 	line("noloss_term", strconv.FormatUint(term, 10))
+	if k.enabled && n.IsMaster() {
+		line("noloss_waivable", "1")
+	}
 	switch {
 	case k.recovery.fenced:
 		line("noloss_recovered", "fenced")

@@ -17,6 +17,7 @@ import (
 //	LEAD term copy-id version min-replicas timeout-ms confirm|lease|local host:port=copy-id …
 //	SET term version min-replicas timeout-ms confirm|lease|local host:port=copy-id …
 //	FOLLOW term host port
+//	WAIVE term master-replid fork-replid
 //	OFF [term]
 func (n *Node) NoLoss(args [][]byte, now time.Time) error {
 	argv := make([]string, len(args))
@@ -49,6 +50,11 @@ func (n *Node) NoLoss(args [][]byte, now time.Time) error {
 			return errMasterPort
 		}
 		return n.becomeReplicaInTerm(term, argv[2], int(port), now)
+	case subcommand == "WAIVE" && len(argv) == 4:
+		if n.IsMaster() {
+			n.noLoss.waive(rescueWaiver{term: term, master: argv[2], fork: argv[3]})
+		}
+		return nil
 	case subcommand == "OFF" && len(argv) <= 2:
 		return n.disableNoLoss(term, len(argv) == 2)
 	}
@@ -125,7 +131,7 @@ func (n *Node) becomeActiveMaster(term uint64, id string, l masterState, now tim
 		n.promote(now)
 	}
 	n.confirmRole()
-	k.recovery = recovery{}
+	k.recovery, k.waiver = recovery{}, rescueWaiver{}
 	l.term, l.backoffs = term, map[string]*backoff{}
 	k.enabled, k.highestTerm, k.masterState, k.restored = true, term, l, false
 	n.trackMemberAcks(now)
@@ -231,7 +237,7 @@ func (n *Node) disableNoLoss(term uint64, hasTerm bool) error {
 		n.logf(Notice, "No-loss mode disabled")
 	}
 	k.enabled, k.highestTerm, k.masterState = false, max(k.highestTerm, term), masterState{}
-	k.recovery = recovery{}
+	k.recovery, k.waiver = recovery{}, rescueWaiver{}
 	n.emit(TermChanged{})
 	return nil
 }

@@ -25,6 +25,8 @@ type Standing struct {
 	// Fenced is set if the server loaded its data from disk and does not replicate until it learns the
 	// current no-loss term.
 	Fenced bool
+	// Waivable is set on a master that accepts NOLOSS WAIVE.
+	Waivable bool `json:"-"`
 }
 
 // Copy identifies a member of the in-sync set. A server that loses its data gets a new ID.
@@ -66,6 +68,8 @@ func (n *Standing) parse(f Field) {
 		}
 	case "noloss_recovered":
 		n.Recovered, n.Fenced = true, value == "fenced"
+	case "noloss_waivable":
+		n.Waivable = value == "1"
 	case "noloss_set":
 		n.Set = parseCopies(value)
 	case "noloss_min_copies":
@@ -85,6 +89,8 @@ func removalReason(code string) string {
 	switch code {
 	case "disconnected":
 		return "has lost its connection to the master"
+	case "stopping":
+		return "is shutting down"
 	case "slow":
 		return "has a much slower disk than the other in-sync servers"
 	case "silent":

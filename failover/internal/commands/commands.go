@@ -8,6 +8,7 @@ import (
 	"github.com/vedette-ha/vedette/failover/internal/monitor"
 	"github.com/vedette-ha/vedette/failover/internal/state"
 	"github.com/vedette-ha/vedette/internal/info"
+	"github.com/vedette-ha/vedette/internal/lineage/generation"
 )
 
 // RoleChange returns the transaction that makes n a replica of addr, or a master if addr is
@@ -59,7 +60,7 @@ func Replication(rs *monitor.ReplicaSet, n *monitor.Server, addr info.Addr) [][]
 	case rs.Agreed.NoLossActive() && supported && addr.IsZero():
 		return [][]string{NoLossLead(rs, n)}
 	case rs.Agreed.NoLossActive() && supported:
-		return [][]string{noLossCommand(rs, "FOLLOW", addr.Host, strconv.Itoa(addr.Port))}
+		return append(waiveRescue(rs, n), noLossCommand(rs, "FOLLOW", addr.Host, strconv.Itoa(addr.Port)))
 	}
 	host, port := addr.Host, strconv.Itoa(addr.Port)
 	if addr.IsZero() {
@@ -74,6 +75,21 @@ func Replication(rs *monitor.ReplicaSet, n *monitor.Server, addr info.Addr) [][]
 		return [][]string{slaveof, {s.Command("SLAVEOF"), "NO", "ONE"}, slaveof}
 	}
 	return [][]string{slaveof}
+}
+
+// waiveRescue returns the command that lets a deposed master sync without a rescue file, if the writes that only
+// it has were never acknowledged. Its term must be in the current range: a new range begins when no-loss
+// mode is enabled again, or the Raft log was lost.
+func waiveRescue(rs *monitor.ReplicaSet, n *monitor.Server) [][]string {
+	l, noLoss := rs.Agreed.Lineage, &n.Info.NoLoss
+	if l == nil || !noLoss.Waivable || !rs.Agreed.NoLossEnforced() || generation.Of(noLoss.Term) != generation.Of(rs.Agreed.Term()) {
+		return nil
+	}
+	fork := l.LosslessFork(n.Info.Dataset.Chain)
+	if fork == "" {
+		return nil
+	}
+	return [][]string{noLossCommand(rs, "WAIVE", l.Chain.ID(), fork)}
 }
 
 // Shard returns the command that makes n a replica of addr, or the shard's master if addr is

@@ -21,7 +21,7 @@ const (
 // all links are new at startup and after a partition.
 const newLinkPollPerMaster = 10 * time.Millisecond
 
-const confirmPoll = 25 * time.Millisecond // INFO interval while a restarted master is loading
+const confirmPoll = 25 * time.Millisecond // INFO interval while the confirmation of a master waits for a load
 
 // maxPendingInfos limits the outstanding INFO requests per node.
 const maxPendingInfos = 8
@@ -60,7 +60,7 @@ func (w *Watch) InfoPeriod(n *Server) time.Duration {
 	slow := w.Timers().InfoPeriod
 	fast := min(slow, time.Second)
 	switch {
-	case n == w.Master && n.Info.Loading && w.Unconfirmed():
+	case n.Info.Loading && w.Unconfirmed() && (n == w.Master || w.Agreed.NoLossEnforced()):
 		return confirmPoll
 	case n.Probe, InFailover(&n.Info), w.Unconfirmed():
 		return fast

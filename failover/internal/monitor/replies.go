@@ -83,7 +83,13 @@ func (w *Watch) InfoReply(n *Server, reply *info.Server) (current, newProcess bo
 	}
 	w.trackRunID(n, reply.RunID)
 	w.checkCertificateExpiry(n, reply)
+	if n.Info.Loading && !reply.Loading && n.LastClass == ReplyLoading && w.Agreed.NoLossEnforced() {
+		n.LastClass = ReplyPong // writes may be waiting for n, and the next PING can be a second away
+	}
 	n.Info, n.InfoAt, n.InfoSentAt, n.NoLossInfoAt = *reply, now, sent, now
+	if reply.Loading {
+		n.LoadingAt = now
+	}
 	n.Infos++
 	w.trackReplIDs(n)
 	w.recordMembership(n)

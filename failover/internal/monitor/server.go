@@ -51,6 +51,7 @@ type Server struct {
 	ScriptKillSent  bool
 	NoLossInfoAt    time.Time // when Info.NoLoss was received
 
+	LoadingAt   time.Time // when its INFO last showed that it was loading
 	FirstSeenAt time.Time // when the process first responded to this sentinel
 	// TermAtStart is the no-loss term when the server's current process was first seen. The previous
 	// process may have been master in that term.

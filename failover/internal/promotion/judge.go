@@ -39,6 +39,11 @@ func (j *Judge) MayOverwrite(n *monitor.Server) bool {
 	return j.MasterLooksSane() && !j.Unconfirmed() && !j.shouldFailBack()
 }
 
+// GuaranteedComplete reports whether the no-loss guarantee, without any exception, covers the dataset of n.
+func (j *Judge) GuaranteedComplete(n *monitor.Server) bool {
+	return j.InSyncMember(n) && !j.Settings().PreferAvailability && n.Info.Skipped == 0
+}
+
 // Candidates lists the replicas with their verdicts, for the failover history. masterOffset is the master's
 // last known offset.
 func (j *Judge) Candidates(r Request, masterOffset int64) []state.Candidate {

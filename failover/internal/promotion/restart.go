@@ -76,6 +76,31 @@ func (j *Judge) loadsTooLong() bool {
 	})
 }
 
+// loadsWithTheOthers reports whether a restarted master in no-loss mode may finish loading, because the
+// in-sync replicas have restarted too. A failover would save little time, and may cost a full sync. Once
+// replicas are eligible, the master gets another half of their load time.
+func (j *Judge) loadsWithTheOthers() bool {
+	if !j.Agreed.NoLossEnforced() || !j.Master.Info.Loading || !j.Unconfirmed() {
+		return false
+	}
+	var due time.Time
+	for _, r := range j.Servers {
+		switch {
+		case !r.IsReplica() || !r.HasLiveInfo() || r.Info.Loading:
+		case j.InSyncMember(r) && !j.Recovered(r):
+			return false
+		case j.Replica(r, Request{}) == Eligible:
+			loaded := clock.Later(r.LoadingAt, r.FirstSeenAt)
+			due = clock.Later(due, loaded.Add(max(loadingGrace, loaded.Sub(r.FirstSeenAt)/2)))
+		}
+	}
+	if j.Now().Before(due) {
+		j.recheck(due)
+		return true
+	}
+	return due.IsZero()
+}
+
 // IsOperatorRestore reports whether an operator has restored a backup: failovers were paused, and the
 // master stopped gracefully and returned with different files. While it is loading, a restore is
 // assumed.

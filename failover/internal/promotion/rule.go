@@ -1,6 +1,7 @@
 package promotion
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -174,8 +175,12 @@ func (j *Judge) incumbent() Verdict {
 		return ForeignServer
 	case j.loadsTooLong():
 		return LoadsTooLong
+	case j.loadsWithTheOthers(): // it reports its copy ID only after the load
+		return Eligible
 	case j.LacksAckedWrites(j.Master) && !j.IsOperatorRestore():
 		return LacksAckedWrites
+	case j.tail() == ReplicaEligible:
+		return ReplicaEligible
 	case j.staleInCycle():
 		return Behind
 	}
@@ -190,7 +195,7 @@ func (j *Judge) Restarted() Verdict {
 	if v := j.MasterData(); v != Eligible {
 		return v
 	}
-	return j.NewTerm()
+	return cmp.Or(j.tail(), j.NewTerm())
 }
 
 // NewTerm decides whether the master may lead a new no-loss term. Even if availability is preferred, a

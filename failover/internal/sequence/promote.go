@@ -116,6 +116,9 @@ func (q *Sequence) switchToTarget() state.Body {
 	if b.Lineage != nil {
 		lastResort := c.AcceptLoss || q.run.mayLackData
 		b.Lineage.Provisional = lastResort && !c.Manual && !b.Failback
+		if !lastResort && !c.Restore && q.judge.GuaranteedComplete(n) {
+			b.Lineage.ContinueLossless(q.Agreed.Lineage)
+		}
 	}
 	// Equal offsets do not prove equal data if n failed to apply some replicated commands.
 	if old := q.Agreed.Lineage; old != nil && n.Info.Skipped == 0 {

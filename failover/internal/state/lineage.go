@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/vedette-ha/vedette/internal/info"
@@ -25,6 +26,10 @@ type Lineage struct {
 	// Presumed is set if the replica set had been monitored before, but this Raft log had no record of
 	// it. A server unknown to the sentinels may then have newer data.
 	Presumed bool `json:"presumed,omitempty"`
+	// LosslessSince is the oldest replication ID in Chain since which every new master provably had all
+	// acknowledged writes, or "". The proposer sets it, and Apply never reads it. So an entry of an older
+	// sentinel clears it, which only costs a rescue file.
+	LosslessSince string `json:"lossless_since,omitempty"`
 	Positions
 }
 
@@ -54,6 +59,27 @@ const MaxRecordedBranches = 32
 // DatasetAt returns the dataset that holds the recorded replication history up to offset.
 func (l *Lineage) DatasetAt(offset int64) lineage.Dataset {
 	return lineage.Dataset{Chain: l.Chain, Offset: offset, Written: offset, Empty: l.Empty}
+}
+
+// ContinueLossless records in a new lineage that its master has every write that was acknowledged in old,
+// which may be nil.
+func (l *Lineage) ContinueLossless(old *Lineage) {
+	if old != nil && l.Chain.Has(old.Chain.ID()) {
+		l.LosslessSince = cmp.Or(old.LosslessSince, old.Chain.ID())
+		if !l.Chain.Has(l.LosslessSince) { // the chain was truncated
+			l.LosslessSince = old.Chain.ID()
+		}
+	}
+}
+
+// LosslessFork returns the newest replication ID that chain shares with l, if every change of master since was
+// lossless. The writes under that ID that the master lacks were then never acknowledged. Otherwise it returns "".
+func (l *Lineage) LosslessFork(chain lineage.Chain) string {
+	i := slices.IndexFunc(l.Chain, func(b lineage.Branch) bool { return chain.Has(b.ID) })
+	if i < 1 || !l.Chain[i:].Has(l.LosslessSince) {
+		return ""
+	}
+	return l.Chain[i].ID
 }
 
 // Replica returns the recorded offsets of the replica at addr.
