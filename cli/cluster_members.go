@@ -42,7 +42,7 @@ func clusterStatusCommand(std Streams) *cli.Command {
 }
 
 func syncTimeoutFlag() cli.Flag {
-	return &cli.DurationFlag{Name: "sync-timeout", Value: shards.DefaultSyncTimeout, Usage: "`TIME` limit for a full sync"}
+	return &cli.DurationFlag{Name: "sync-timeout", Value: shards.DefaultSyncTimeout, Usage: "`TIME` limit for a full sync, counted from the last progress"}
 }
 
 func viaFlag() cli.Flag {

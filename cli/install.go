@@ -27,7 +27,7 @@ func installCommand(std Streams) *cli.Command {
 		Description:  installDescription,
 		OnUsageError: badUsage,
 		Flags: []cli.Flag{
-			&cli.DurationFlag{Name: "wait", Value: 10 * time.Minute, Usage: "`TIME` to wait for a master, and for this host to synchronize"},
+			&cli.DurationFlag{Name: "wait", Value: 10 * time.Minute, Usage: "`TIME` to wait for a master, and for this host to synchronize, counted from the last progress"},
 			switchFlag("nat", "the bundle's address reaches this host through NAT: listen on all interfaces"),
 			switchFlag("no-start", "install the files, but do not start the services"),
 			&cli.StringFlag{Name: "start-command", DefaultText: "systemctl", Usage: "shell `TEMPLATE` that starts one process, with the placeholders of vedette restart"},

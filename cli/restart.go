@@ -31,7 +31,7 @@ func restartCommand(std Streams) *cli.Command {
 		&cli.StringFlag{Name: "command", EnvVars: []string{"VEDETTE_RESTART_COMMAND"}, DefaultText: "systemctl, locally or through ssh",
 			Usage: "shell `TEMPLATE` that restarts one process"},
 		&cli.StringFlag{Name: "ssh-user", Usage: "`USER` for ssh; one other than root needs sudo without a password"},
-		&cli.DurationFlag{Name: "wait", Value: 10 * time.Minute, Usage: "`TIME` allowed for each restart, and for the deployment to become healthy after it"},
+		&cli.DurationFlag{Name: "wait", Value: 10 * time.Minute, Usage: "`TIME` allowed for each restart, and for the deployment to become healthy after it, counted from the last progress"},
 		&cli.StringSliceFlag{Name: "ignore", Usage: "proceed despite findings of `KIND,...`"},
 		switchFlag("allow-downtime", "proceed although writes stop while a server restarts"),
 		switchFlag("all", "do not resume an interrupted run: restart every process"),

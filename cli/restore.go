@@ -42,7 +42,7 @@ passed stay expired.
 			&cli.BoolFlag{Name: "dry-run", DisableDefaultText: true, Usage: "verify the data, check it against the target and show the plan, but change nothing"},
 			&cli.BoolFlag{Name: "allow-eviction", DisableDefaultText: true, Usage: "with --match or --db, proceed even if the keys exceed maxmemory"},
 			&cli.StringFlag{Name: "rescue-dir", Value: ".", Usage: "`DIRECTORY` for the rescue file of --match and --db"},
-			&cli.DurationFlag{Name: "wait", Value: 30 * time.Minute, Usage: "`TIME` to wait for the replicas to sync"},
+			&cli.DurationFlag{Name: "wait", Value: 30 * time.Minute, Usage: "`TIME` to wait for the replicas to sync, counted from the last progress"},
 			identityFlag(), workDirFlag(), jsonFlag(),
 		}, sourceFlags()),
 	}, std, openRestoreSource, func(c *cli.Context, s *backup.Store, progress *progressLine) (err error) {

@@ -23,6 +23,7 @@ type snapshotHost struct{ s *Server }
 
 func (h snapshotHost) Functions() [][]byte { return h.s.code.Engine.Codes() }
 func (h snapshotHost) UsedMemory() int64   { return h.s.usedMemory() }
+func (h snapshotHost) Alive()              { h.s.onIteration() }
 func (h snapshotHost) Partial() bool       { return h.s.hasPartialData() }
 func (h snapshotHost) Saved()              { h.s.missing.Saved() }
 func (h snapshotHost) ApplyActions()       { h.s.replicator.Apply() }

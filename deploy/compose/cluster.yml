@@ -8,7 +8,7 @@ x-node: &node
   image: vedette:latest
   networks: [vedette]
   restart: "no"
-  stop_grace_period: 15s
+  stop_grace_period: 15m
 
 services:
   node1:

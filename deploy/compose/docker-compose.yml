@@ -9,7 +9,7 @@ x-data: &data
   image: vedette:latest
   networks: [vedette]
   restart: "no"
-  stop_grace_period: 15s
+  stop_grace_period: 15m
 
 x-sentinel: &sentinel
   image: vedette:latest

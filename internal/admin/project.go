@@ -55,6 +55,7 @@ func projectNode(server *topology.Server, cache map[string]*info.Server) Node {
 		return n
 	}
 	n.Version, n.Role, n.Loading, n.Guard = s.Version, s.RoleName(), s.Loading, string(s.Guard)
+	n.Progress = s.Progress()
 	switch s.Role {
 	case info.RoleMaster:
 		n.Offset = s.MasterOffset

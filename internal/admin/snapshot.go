@@ -104,6 +104,8 @@ type Node struct {
 	OutKBps   float64 `json:"out_kb_per_second"`
 	SaveError string  `json:"save_error"` // the file that it cannot write, or ""
 
+	Progress info.Progress `json:"progress,omitzero"` // of a load or a full sync
+
 	CertificateExpires time.Time `json:"certificate_expires,omitzero"` // zero without TLS, or if not reported
 	info.Placement
 }

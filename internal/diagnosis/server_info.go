@@ -345,7 +345,10 @@ func (ck *checker) checkReplication(s *topology.Server, subject string) {
 	// Checked before Syncing, because an incompatible replica keeps retrying the full sync.
 	case !s.LinkUp && ck.checkIncompatible(s.Addr, s.Info.LinkError, subject):
 	case s.Syncing:
-		ck.report(KindSyncing, s.Addr, subject+" is performing a full sync.").advise("Wait for the sync to complete.")
+		f := ck.report(KindSyncing, s.Addr, subject+" is performing a full sync.").advise("Wait for the sync to complete.")
+		if p := s.Info.Progress(); p.Done > 0 {
+			f.impact("It has received " + p.Amount() + ", and loads the data next.")
+		}
 	case !s.LinkUp && listed && !link.Online && s.Info.LinkError == "" && m.Up:
 		ck.report(KindSyncing, s.Addr, subject+" is waiting for the master to start a full sync.").advise("Wait for the sync to complete.")
 	case !s.LinkUp && s.LinkDown != 0 && m.Up && !m.Down:

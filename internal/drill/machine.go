@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/admin"
+	"github.com/vedette-ha/vedette/internal/admin/waits"
 )
 
 // Capabilities describes the ways in which a drill can inject faults and recover from them.
@@ -59,7 +60,7 @@ type Machine struct {
 	seen       *admin.Snapshot  // latest deployment snapshot; nil until one is taken after lastAction
 	lastAction time.Time        // when an action was last issued or completed
 	steps      []step           // remaining steps; steps[0] is current
-	stepStart  time.Time        // zero until the current step starts
+	stepStart  time.Time        // zero until the current step starts; advances with a load or a full sync
 	inFlight   map[int]struct{} // IDs of the current step's unfinished actions
 	abandoned  int              // number of unfinished actions of abandoned steps
 	lastID     int
@@ -68,6 +69,8 @@ type Machine struct {
 	abortSince time.Time // when abortReason became non-empty, or zero
 	faults     []*fault  // active faults, oldest first
 	unrestored []string  // nodes that could not be restored
+
+	progress waits.ProgressTracker
 
 	cleaningUp bool // the final repair and recovery steps are running
 	finished   bool
@@ -121,6 +124,9 @@ func (m *Machine) Step(ev Event) []Action {
 	case Observation:
 		if !ev.Began.Before(m.lastAction) {
 			m.seen = ev.Snapshot
+		}
+		if m.progress.Advanced(ev.Snapshot.Progress()) && !m.stepStart.IsZero() {
+			m.stepStart = m.now
 		}
 	case Done:
 		m.done(ev)

@@ -69,6 +69,10 @@ type Server struct {
 	// UnexpectedErrors.
 	Skipped int64 `json:"-"`
 
+	// See [Server.Progress].
+	SyncedBytes, SyncTotalBytes int64 `json:",omitempty"`
+	LoadedBytes, LoadTotalBytes int64 `json:",omitempty"`
+
 	// Dataset.
 	Keys           int64           // total of all databases
 	VolatileKeys   int64           `json:"Expiring"` // keys with a TTL

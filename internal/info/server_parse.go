@@ -170,6 +170,10 @@ func (p *serverParser) masterLink(f Field) {
 		p.LinkError = value
 	case "master_sync_in_progress":
 		p.Syncing = value == "1"
+	case "master_sync_read_bytes":
+		p.SyncedBytes = count(value)
+	case "master_sync_total_bytes":
+		p.SyncTotalBytes = count(value)
 	case "slave_repl_offset":
 		p.Offset = countOrUnknown(value)
 	case "slave_priority":
@@ -195,6 +199,10 @@ func (p *serverParser) dataset(f Field) {
 		p.Loaded = clamp(value, 0, maxKeys)
 	case "loading":
 		p.Loading = value == "1"
+	case "loading_loaded_bytes":
+		p.LoadedBytes = count(value)
+	case "loading_total_bytes":
+		p.LoadTotalBytes = count(value)
 	case "loading_eta_seconds":
 		p.LoadingLeft = time.Duration(clamp(value, 0, maxSeconds)) * time.Second
 	case "vedette_indexes_building":

@@ -91,6 +91,8 @@ func lagText(r overview.Replica) string {
 	switch {
 	case !r.Up:
 		return "does not respond"
+	case r.Progress != "":
+		return r.Progress
 	case r.Diverged:
 		return "diverged from the master"
 	case !r.LinkUp:

@@ -116,6 +116,9 @@ func (v View) replica(set *topology.Set, s *topology.Server) Replica {
 		Addr: s.Addr, Flags: s.Entry.Flags, Node: v.node(s), LinkUp: s.Entry.MasterLinkUp, Priority: s.Entry.Priority,
 		Unfit: s.WhyUnfit(), Next: set.Next == s.Addr, Diverged: s.Diverged(),
 	}
+	if reported, _ := v.server(s.Entry.Node); out.Up {
+		out.Progress = reported.Progress().String()
+	}
 	out.LagBytes, out.LagSeconds = v.lag(set.Master.Entry.Node, &s.Entry)
 	return out
 }

@@ -130,6 +130,8 @@ type Replica struct {
 	Unfit    string `json:"unfit,omitempty"`
 	Next     bool   `json:"next"`     // the preferred promotion candidate
 	Diverged bool   `json:"diverged"` // failed or skipped a replicated write
+	// Progress describes a load or a full sync, as in "loading 40 %".
+	Progress string `json:"progress,omitempty"`
 }
 
 // Cluster describes the sentinels' Raft cluster.

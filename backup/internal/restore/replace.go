@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/backup/internal/source"
+	"github.com/vedette-ha/vedette/internal/admin/waits"
 	"github.com/vedette-ha/vedette/internal/encoding/rdb"
 	"github.com/vedette-ha/vedette/internal/info"
 	"github.com/vedette-ha/vedette/internal/slot"
@@ -112,7 +113,7 @@ func (d *Data) Replace(ctx context.Context, t *Target, wait time.Duration) (r Re
 	loaded, failures := make([]Loaded, len(uploads)), make([]error, len(uploads))
 	var wg sync.WaitGroup
 	for i, u := range uploads {
-		u.replicaWait = wait
+		u.replicaWait, u.replicas = wait, t.replicas()
 		wg.Go(func() { loaded[i], failures[i] = u.commit(ctx, t.Masters[i].Layout.Slots, d.archive.Progress) })
 	}
 	wg.Wait()
@@ -191,11 +192,8 @@ func (t *Target) restoreRecords(ctx context.Context) int64 {
 // awaitReplicas waits until each shard has as many replicas with the restored data as it had online
 // before, and returns their number.
 func (d *Data) awaitReplicas(ctx context.Context, t *Target, loaded []Loaded, wait time.Duration) (synced int, err error) {
-	want := 0
-	for _, m := range t.Masters {
-		want += len(m.OnlineReplicas())
-	}
-	for began := time.Now(); ; {
+	want := len(t.replicas())
+	for deadline := waits.NewDeadline(wait, t.Source.Deployment().Sampler(ctx, t.replicas()...)); ; {
 		var masters []*source.State
 		if masters, err = t.Source.Masters(ctx); err == nil {
 			synced, err = t.countSynced(masters, loaded)
@@ -204,10 +202,18 @@ func (d *Data) awaitReplicas(ctx context.Context, t *Target, loaded []Loaded, wa
 			return synced, err
 		}
 		d.archive.Progress.Report(fmt.Sprintf("Waiting for the replicas (%d of %d)", synced, want), 0, 0)
-		if time.Since(began) > wait || !source.Sleep(ctx, pollPeriod) {
+		if deadline.Expired() || !source.Sleep(ctx, pollPeriod) {
 			return synced, fmt.Errorf("the data was restored, but a failover could still undo that: %w. See vedette status", err)
 		}
 	}
+}
+
+// replicas returns the addresses of the replicas that were online before the restore.
+func (t *Target) replicas() (addrs []string) {
+	for _, m := range t.Masters {
+		addrs = append(addrs, m.OnlineReplicas()...)
+	}
+	return addrs
 }
 
 var errSuperseded = errors.New("a failover or restart has brought back the old data; run the restore again")

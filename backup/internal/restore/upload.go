@@ -13,6 +13,7 @@ import (
 	"github.com/vedette-ha/vedette/backup/internal/archive"
 	"github.com/vedette-ha/vedette/backup/internal/source"
 	"github.com/vedette-ha/vedette/internal/admin"
+	"github.com/vedette-ha/vedette/internal/admin/waits"
 	"github.com/vedette-ha/vedette/internal/client"
 	"github.com/vedette-ha/vedette/internal/info"
 	"github.com/vedette-ha/vedette/internal/resp"
@@ -43,6 +44,7 @@ type upload struct {
 	unanswered int
 	// replicaWait limits how long a master in no-loss mode may hold the reply to commit for its replicas.
 	replicaWait time.Duration
+	replicas    []string // their progress restarts that limit
 }
 
 // writerFunc adapts a function to io.Writer.
@@ -179,7 +181,9 @@ func (u *upload) commit(ctx context.Context, slots string, progress archive.Prog
 // watch reports the master's progress until ctx is done, or the reply is overdue.
 func (u *upload) watch(ctx context.Context, progress archive.Progress) error {
 	steps := map[string]string{"rescuing": "Saving the rescue file", "loading": "Loading", "saving": "Saving the restored data"}
-	for responded, worked := time.Now(), time.Now(); time.Since(responded) < replyTimeout; {
+	sample := u.source.Deployment().Sampler(context.WithoutCancel(ctx), u.replicas...)
+	deadline := waits.NewDeadline(u.replicaWait, sample)
+	for responded := time.Now(); time.Since(responded) < replyTimeout; {
 		if !source.Sleep(ctx, 10*pollPeriod) {
 			return nil
 		}
@@ -191,10 +195,10 @@ func (u *upload) watch(ctx context.Context, progress archive.Progress) error {
 		responded = time.Now()
 		switch step := steps[state.Fields["vedette_restore_state"]]; {
 		case step != "":
-			worked = responded
+			deadline = waits.NewDeadline(u.replicaWait, sample)
 			progress.Report(step, info.Int(state.Fields["loading_loaded_bytes"], 0), info.Int(state.Fields["loading_total_bytes"], 0))
 		case state.Fields["vedette_restore_state"] != "" || !state.NoLoss.On:
-		case time.Since(worked) > u.replicaWait:
+		case deadline.Expired():
 			return errUnconfirmed
 		default:
 			progress.Report("Waiting for the in-sync replicas", 0, 0)

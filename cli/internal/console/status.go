@@ -244,6 +244,8 @@ func replicaState(r *admin.Replica) cell {
 	switch {
 	case !r.Up:
 		return cell{downFor(r.DownFor), red}
+	case r.Progress.Done > 0:
+		return cell{r.Progress.String(), yellow}
 	case r.Syncing || r.Loading:
 		return cell{"loading", yellow}
 	case r.Guard == diagnosis.GuardRefusing:

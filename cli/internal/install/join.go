@@ -56,7 +56,7 @@ func (in *installer) missingConfs(ctx context.Context) (map[string]string, error
 // master only if its bundle is the initial master's and no sentinel has ever seen a master.
 func (in *installer) findDeployment(ctx context.Context, newServer bool) (found *deployment, err error) {
 	joins, own := in.b.Self().Join, in.serverAddr()
-	err = in.await(ctx, "a master", func() (bool, error) {
+	err = in.awaitServers(ctx, "a master", func() (bool, error) {
 		r, err := in.b.Locate(ctx, in.d)
 		switch {
 		case !joins && (errors.Is(err, bundle.ErrUnreachable) || err == nil && !r.Seen):

@@ -38,7 +38,7 @@ func (in *installer) adoptManaged(ctx context.Context) error {
 	if seed == nil || len(seed.Managed)+len(seed.Ignored) == 0 {
 		return nil
 	}
-	err := in.await(ctx, "the sentinels to manage the users and settings", func() (bool, error) {
+	err := in.awaitServers(ctx, "the sentinels to manage the users and settings", func() (bool, error) {
 		p := in.d.Inspect(ctx)
 		if len(p.Masters) == 0 {
 			return false, errors.New("no sentinel responds")

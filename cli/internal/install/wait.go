@@ -12,6 +12,7 @@ import (
 
 	"github.com/vedette-ha/vedette/cli/internal/service"
 	"github.com/vedette-ha/vedette/internal/admin"
+	"github.com/vedette-ha/vedette/internal/admin/waits"
 	"github.com/vedette-ha/vedette/internal/client"
 	"github.com/vedette-ha/vedette/internal/reference/bundle"
 	"github.com/vedette-ha/vedette/internal/resp"
@@ -22,6 +23,11 @@ func (in *installer) query(ctx context.Context, role, addr string, args ...any) 
 		return in.d.Sentinel(ctx, addr, args...)
 	}
 	return in.d.Data(ctx, addr, args...)
+}
+
+// awaitServers is like await, but does not give up while a data server makes progress.
+func (in *installer) awaitServers(ctx context.Context, what string, check func() (done bool, err error)) error {
+	return service.AwaitUntil(ctx, what, waits.NewDeadline(in.Wait, in.d.Sampler(ctx, in.b.ServerAddrs()...)), in.Progress, check)
 }
 
 // settleTimeout limits the wait for findings to clear once this host is in service. They may concern
@@ -51,7 +57,7 @@ func (in *installer) awaitService(ctx context.Context) error {
 		in.say("Next, install the bundles of the hosts that do not respond yet: %s.", strings.Join(absent, ", "))
 		return nil
 	}
-	err := in.await(ctx, "this host to join", func() (bool, error) {
+	err := in.awaitServers(ctx, "this host to join", func() (bool, error) {
 		err := in.checkJoined(ctx, in.d.Inspect(ctx))
 		return err == nil, err
 	})

@@ -11,6 +11,7 @@ import (
 
 	"github.com/vedette-ha/vedette/cli/internal/service"
 	"github.com/vedette-ha/vedette/internal/admin"
+	"github.com/vedette-ha/vedette/internal/admin/waits"
 	"github.com/vedette-ha/vedette/internal/diagnosis"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/internal/text/plural"
@@ -199,10 +200,14 @@ func (r *runner) roll(ctx context.Context) error {
 	}
 }
 
+func (r *runner) deadline(ctx context.Context, limit time.Duration) *waits.Deadline {
+	return waits.NewDeadline(limit, func() waits.Sample { return r.d.Inspect(ctx).Progress() })
+}
+
 // awaitReady waits until the deployment is ready. An error from check, which also requires that no
 // process disappears, ends the wait.
 func (r *runner) awaitReady(ctx context.Context, limit time.Duration, check func(*state) error) error {
-	return service.Await(ctx, "a healthy deployment", limit, r.Progress, func() (done bool, err error) {
+	return service.AwaitUntil(ctx, "a healthy deployment", r.deadline(ctx, limit), r.Progress, func() (done bool, err error) {
 		s := observe(ctx, r.d)
 		if check != nil {
 			if err := check(s); err != nil {
@@ -229,9 +234,12 @@ func (r *runner) restart(ctx context.Context, p process) error {
 	}
 	r.say("Restarting the %v.", p)
 	began := time.Now()
-	commandCtx, cancel := context.WithTimeoutCause(ctx, r.Wait, fmt.Errorf("timed out after %v (see --wait)", r.Wait))
-	defer cancel()
-	if _, err := service.Run(commandCtx, "sh", "-c", command); err != nil {
+	// systemctl restart returns only when the server has loaded its data.
+	err = r.deadline(ctx, r.Wait).Run(ctx, fmt.Errorf("timed out after %v (see --wait)", r.Wait), func(ctx context.Context) error {
+		_, err := service.Run(ctx, "sh", "-c", command)
+		return err
+	})
+	if err != nil {
 		return fmt.Errorf("%s: %w", command, err)
 	}
 	var runID string

@@ -54,7 +54,7 @@ server:
   resources: # if you set maxmemory, allow 1.5 times that much memory
     requests: {cpu: 100m, memory: 256Mi}
   minReadySeconds: 15 # the pause between servers in a rolling update
-  terminationGracePeriodSeconds: 90 # for a planned failover and the final save
+  terminationGracePeriodSeconds: 900 # for a planned failover and the final save
   antiAffinity: required # one pod per node: required, preferred or none
   zoneSpread: preferred # equal numbers of pods per zone: required, preferred or none
   nodeSelector: {}

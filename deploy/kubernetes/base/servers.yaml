@@ -37,7 +37,7 @@ spec:
     metadata:
       labels: {app: vedette}
     spec:
-      terminationGracePeriodSeconds: 60
+      terminationGracePeriodSeconds: 900
       automountServiceAccountToken: false
       enableServiceLinks: false
       securityContext:

@@ -40,7 +40,7 @@ spec:
     metadata:
       labels: {app: vedette-cluster}
     spec:
-      terminationGracePeriodSeconds: 60
+      terminationGracePeriodSeconds: 900
       automountServiceAccountToken: false
       enableServiceLinks: false
       securityContext:

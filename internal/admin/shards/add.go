@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"net"
+
+	"github.com/vedette-ha/vedette/internal/admin/waits"
 )
 
 // Role is the role in which nodes are added.
@@ -171,11 +173,12 @@ func (a *Admin) replicate(ctx context.Context, via, id string, master *member) e
 	}); err != nil {
 		return err
 	}
-	return a.awaitSync(ctx, func() error {
+	return a.awaitSync(ctx, func(seen waits.Sample) error {
 		now, err := inspect(ctx, m.endpoint, a.ClientOptions())
 		if err != nil {
 			return err
 		}
+		seen[m.Addr] = now.Info.Progress()
 		return now.checkSynced()
 	})
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/vedette-ha/vedette/internal/admin/waits"
 	"github.com/vedette-ha/vedette/internal/client"
 	"github.com/vedette-ha/vedette/internal/resp"
 )
@@ -177,13 +178,20 @@ func (a *Admin) awaitGossip(ctx context.Context, try func() error) error {
 	return retry(ctx, gossipTimeouts*a.timeout(), a.Progress, try)
 }
 
-func (a *Admin) awaitSync(ctx context.Context, try func() error) error {
-	return retry(ctx, cmp.Or(a.SyncTimeout, DefaultSyncTimeout), a.Progress, try)
+// awaitSync waits for replicas. try records their progress in its argument.
+func (a *Admin) awaitSync(ctx context.Context, try func(waits.Sample) error) error {
+	seen := waits.Sample{}
+	deadline := waits.NewDeadline(cmp.Or(a.SyncTimeout, DefaultSyncTimeout), func() waits.Sample { return seen })
+	return retryUntil(ctx, deadline, a.Progress, func() error { return try(seen) })
 }
 
 // retry calls try with exponential backoff until it succeeds, fails permanently or exceeds limit. If
 // limit is zero, only ctx bounds it. progress may be nil.
 func retry(ctx context.Context, limit time.Duration, progress func(string), try func() error) error {
+	return retryUntil(ctx, waits.NewDeadline(limit, nil), progress, try)
+}
+
+func retryUntil(ctx context.Context, deadline *waits.Deadline, progress func(string), try func() error) error {
 	start, nextReport := time.Now(), firstProgress
 	var last error
 	for delay := firstPoll; ; delay = min(delay+delay/4, maxPoll) {
@@ -195,8 +203,8 @@ func retry(ctx context.Context, limit time.Duration, progress func(string), try 
 			last = err
 		}
 		elapsed := time.Since(start)
-		if limit > 0 && elapsed >= limit {
-			return fmt.Errorf("timed out after %v: %w", limit, last)
+		if deadline.Limit > 0 && deadline.Expired() {
+			return fmt.Errorf("timed out after %v: %w", deadline.Limit, last)
 		}
 		if progress != nil && elapsed >= nextReport && ctx.Err() == nil {
 			progress("Waiting: " + last.Error())

@@ -8,6 +8,10 @@ import (
 	"net"
 	"slices"
 	"strings"
+	"time"
+
+	"github.com/vedette-ha/vedette/internal/admin/waits"
+	"github.com/vedette-ha/vedette/internal/info"
 )
 
 // Remove takes a node, named by its address or node ID, out of its cluster: the others forget it and, if it is up,
@@ -230,10 +234,14 @@ func (a *Admin) reset(ctx context.Context, m *member) error {
 	if !m.up() {
 		return nil
 	}
-	return a.awaitSync(ctx, func() error {
+	return a.awaitSync(ctx, func(seen waits.Sample) error {
 		_, err := a.do(ctx, m, "CLUSTER", "RESET", "HARD")
 		if err != nil && !hasPrefix(err, "LOADING") {
 			return permanentError{err}
+		}
+		if err != nil {
+			v, _ := a.do(ctx, m, "INFO", "persistence") // a failure counts as no progress
+			seen[m.Addr] = new(info.ParseServer(v.Text(), time.Time{})).Progress()
 		}
 		if err == nil && m.supervised() {
 			a.disconnectSentinels(ctx, m)

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/vedette-ha/vedette/internal/admin/waits"
 	"github.com/vedette-ha/vedette/internal/client"
 )
 
@@ -256,7 +257,7 @@ func (a *Admin) takeOver(ctx context.Context, r *Replacement, t topology, old, n
 // awaitShard waits until the replicas follow the master in the view of all nodes, have its data and, in no-loss
 // mode, are in its in-sync set.
 func (a *Admin) awaitShard(ctx context.Context, via, masterID string, replicas []string) error {
-	return a.awaitSync(ctx, func() error {
+	return a.awaitSync(ctx, func(seen waits.Sample) error {
 		t, err := a.survey(ctx, via)
 		if err != nil {
 			return err
@@ -276,6 +277,7 @@ func (a *Admin) awaitShard(ctx context.Context, via, masterID string, replicas [
 					return fmt.Errorf("%v does not list %v as a replica of %v yet", peer, m, master)
 				}
 			}
+			seen[m.Addr] = m.Info.Progress()
 			if err := m.checkSynced(); err != nil {
 				return err
 			}

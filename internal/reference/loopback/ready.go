@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/vedette-ha/vedette/internal/admin/waits"
 	"github.com/vedette-ha/vedette/internal/reference"
 	"github.com/vedette-ha/vedette/internal/resp"
 )
@@ -29,9 +30,18 @@ func (s *Set) WaitReplaced(ctx context.Context, old int) (master int, err error)
 	return s.wait(ctx, old, s.Check)
 }
 
+// deadline returns the limit of one wait.
+func (s *Set) deadline(ctx context.Context) *waits.Deadline {
+	var addrs []string
+	for _, p := range s.Servers {
+		addrs = append(addrs, p.Addr())
+	}
+	return waits.NewDeadline(waitTimeout, s.admin.Sampler(ctx, addrs...))
+}
+
 // wait polls check. down is the index of a data server that may be down.
 func (s *Set) wait(ctx context.Context, down int, check func(context.Context, int) (int, error)) (master int, err error) {
-	for began := time.Now(); ; {
+	for deadline := s.deadline(ctx); ; {
 		if master, err = check(ctx, down); err == nil {
 			return master, nil
 		}
@@ -40,7 +50,7 @@ func (s *Set) wait(ctx context.Context, down int, check func(context.Context, in
 				return NoServer, exit
 			}
 		}
-		if time.Since(began) > waitTimeout {
+		if deadline.Expired() {
 			return NoServer, fmt.Errorf("not ready after %v: %w", waitTimeout, err)
 		}
 		select {

@@ -221,10 +221,15 @@ func (s *Set) startServer(ctx context.Context, i int) error {
 	if err := p.Start(); err != nil {
 		return err
 	}
-	return p.Until(ctx, waitTimeout, func() error {
-		_, err := s.admin.Data(ctx, p.Addr(), "PING")
-		return err
-	})
+	for deadline := s.deadline(ctx); ; {
+		err := p.Until(ctx, waitTimeout, func() error {
+			_, err := s.admin.Data(ctx, p.Addr(), "PING")
+			return err
+		})
+		if err == nil || ctx.Err() != nil || p.Exited() != nil || deadline.Expired() {
+			return err
+		}
+	}
 }
 
 // Password returns the application's password for the data servers, or "" without [reference.Users].

@@ -120,7 +120,7 @@ func (m *Manager) encodeEmpty(sync *replication.Sync) *persist.Encoder {
 // encodeNow synchronously feeds the dataset to an encoder, which run drives on another goroutine. base
 // marks the snapshot as an AOF base.
 func (m *Manager) encodeNow(base bool, run func(*persist.Encoder) error) error {
-	w := syncWriter{policy: m.cfg.MaxMemoryPolicy}
+	w := syncWriter{alive: m.host.Alive, policy: m.cfg.MaxMemoryPolicy}
 	scan, err := m.space.BeginSnapshot(w.record)
 	if err != nil {
 		return fmt.Errorf("begin a snapshot: %w", err)
@@ -139,6 +139,7 @@ func (m *Manager) encodeNow(base bool, run func(*persist.Encoder) error) error {
 
 // syncWriter sends records to an encoder, blocking while its queue is full.
 type syncWriter struct {
+	alive   func()
 	encoder *persist.Encoder
 	batch   *persist.Batch
 	policy  config.MaxMemoryPolicy
@@ -152,6 +153,7 @@ func (w *syncWriter) record(r keyspace.Record) {
 	addRecord(w.batch, &r, w.policy)
 	if w.batch.Full() {
 		w.send()
+		w.alive()
 	}
 }
 

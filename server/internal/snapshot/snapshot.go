@@ -21,6 +21,8 @@ type Host interface {
 	UsedMemory() int64
 	// Partial reports whether the keyspace may be incomplete, and so must not be saved.
 	Partial() bool
+	// Alive is called whenever a save that blocks the event loop makes progress.
+	Alive()
 	// Saved is called when the RDB file has been written.
 	Saved()
 	// ApplyActions executes the pending actions of replication.Node.
