@@ -63,6 +63,7 @@ func TestPlannedStopWithoutSentinels(t *testing.T) {
 		for _, s := range c.sentinels {
 			s.kill()
 		}
+		c.command(c.nodes[1].addr(), "CONFIG", "SET", "shutdown-on-sigterm", "default")
 		began := time.Now()
 		c.nodes[1].terminate()
 		c.within(1100*time.Millisecond, "the replica stopped", began)

@@ -3,6 +3,7 @@ package failover
 import (
 	"context"
 	"errors"
+	"fmt"
 	"strings"
 	"sync"
 	"syscall"
@@ -66,11 +67,13 @@ func TestNoLossPlannedRestart(t *testing.T) {
 		go func() { _, _ = harness.Query(p, "SHUTDOWN", "SAVE") }() // the connection closes without a reply
 	}
 	for _, p := range s.Servers {
-		select {
-		case <-p.Done():
-		case <-time.After(harness.WaitTimeout):
-			t.Fatalf("%s did not exit", p.Name)
-		}
+		harness.Eventually(t, func() error { // the master's handover can close the connection first
+			if p.HasExited() {
+				return nil
+			}
+			_, err := harness.Query(p, "SHUTDOWN", "SAVE")
+			return fmt.Errorf("%s is running: %v", p.Name, err)
+		})
 	}
 	for _, p := range s.Servers {
 		p.Restart()
