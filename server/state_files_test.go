@@ -122,6 +122,43 @@ func TestRewriteKeepsRestoredAOF(t *testing.T) {
 	})
 }
 
+// An operator removes a FLUSHALL from the AOF of a running server, saving in place.
+func TestEditedAOFIsKept(t *testing.T) {
+	for _, next := range []string{"PING", "BGREWRITEAOF", "CONFIG SET appendonly no"} {
+		inVirtualTime(t, func(t *testing.T, start startFunc) {
+			m := start(withSyncedAOF)
+			m.Want("SET base 1", "OK")
+			m.Want("CONFIG SET appendonly no", "OK")
+			m.Want("CONFIG SET appendonly yes", "OK") // supersedes the server's own files, which are not kept
+			awaitRepair()
+			m.Want("SET incremental 1", "OK")
+			m.Want("FLUSHALL", "OK")
+			path := onlyMatch(t, m.Dir, "appendonlydir/*.incr.aof")
+			text, err := os.ReadFile(path)
+			noError(t, errors.Join(err, os.Truncate(path, int64(strings.LastIndex(string(text), "*")))))
+			m.Do(next)
+			m.Want("CONFIG SET appendonly yes", "OK")
+			awaitRepair()
+			kept := os.DirFS(onlyMatch(t, m.Dir, "appendonlydir/replaced-*"))
+			start(func(c *config.Config) {
+				withSyncedAOF(c)
+				noError(t, os.CopyFS(filepath.Join(c.Dir, "appendonlydir"), kept))
+			}).Want("DBSIZE", "2")
+		})
+	}
+}
+
+func TestAOFThatWasNotLoadedIsKept(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T, start startFunc) {
+		m := start(withSyncedAOF)
+		m.Want("SET a 1", "OK")
+		m = start(copyOf(t, m, false))
+		m.Want("CONFIG SET appendonly yes", "OK")
+		awaitRepair()
+		onlyMatch(t, m.Dir, "appendonlydir/replaced-*/*.incr.aof")
+	})
+}
+
 func wantFaults(t *testing.T, m *servertest.Server, want string) {
 	t.Helper()
 	_, got, _ := strings.Cut(m.Do("INFO persistence"), "vedette_file_faults:")

@@ -39,7 +39,7 @@ type File struct {
 	loop *loop.Loop
 	repl *replication.Node
 	dir  *aof.Folder // nil if the AOF is disabled
-	// checked is dir, for the goroutine that checks the files.
+	// checked is dir, for the goroutine that checks the files. It stays set after dir has been stopped.
 	checked *atomic.Pointer[aof.Folder]
 
 	active          *appender // feeds the manifest's last file; nil if the files do not hold the dataset
@@ -157,8 +157,16 @@ func (a *File) Err() error { return a.err }
 func (a *File) open() (err error) {
 	c := a.cfg
 	a.dir, err = aof.Take(a.Disk, filepath.Join(c.Dir, c.AppendDirname), c.AppendFilename)
+	if err != nil {
+		return err
+	}
+	log := *a.log
+	a.dir.OnKept(func(dir string) {
+		log.Warn().Str("dir", dir).Msg("Keeping AOF data that this server no longer uses: delete it unless you need it")
+	})
+	a.dir.Inherit(a.checked.Load())
 	a.checked.Store(a.dir)
-	return err
+	return nil
 }
 
 // newAppender returns an appender that feeds log from the current end of the replication stream. log

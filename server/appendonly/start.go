@@ -294,7 +294,6 @@ func (a *File) stop() {
 	a.abandon()
 	a.dir.Stop()
 	a.dir = nil
-	a.checked.Store(nil)
 	if a.err != nil {
 		a.err = nil
 		a.host.ErrChanged()

@@ -83,6 +83,9 @@ func TestTruncatedTailIsRemoved(t *testing.T) {
 			n.Want("SET b 2", "OK")
 			n.Want("DEBUG LOADAOF", "OK")
 			n.Want("MGET a b", "[1 2]")
+			if kept, _ := filepath.Glob(n.Dir + "/appendonlydir/replaced-*/*.from-27"); name == "multi-part" && len(kept) != 1 {
+				t.Errorf("the removed bytes are in %q", kept)
+			}
 		})
 	}
 }

@@ -25,6 +25,7 @@ type Folder struct {
 	closed   bool
 	nextSeq  int64
 	expected expected
+	onKept   func(dir string) // see OnKept; may be nil
 }
 
 // Form is the format of a base file.
@@ -259,7 +260,8 @@ func (f *Folder) Last() (*Log, error) {
 	return l, err
 }
 
-// Cut truncates the named file to size bytes, to remove an incomplete command.
+// Cut truncates the named file to size bytes, to remove an incomplete command or batch. If the disk has room,
+// the removed bytes are kept.
 func (f *Folder) Cut(name string, size int64) error {
 	l, err := openLog(f.disk, f.Path(name), Entry{}, 0)
 	if err != nil {
@@ -269,6 +271,7 @@ func (f *Folder) Cut(name string, size int64) error {
 	if l.Size() <= size {
 		return nil
 	}
+	f.keepTail(name, l.f, size)
 	if err := l.truncate(size); err != nil {
 		return err
 	}

@@ -71,10 +71,11 @@ func (f *Folder) Publish(temp string, form Form, log *Log) (string, error) {
 	if f.closed {
 		return "", fs.ErrClosed
 	}
-	if f.Loss() != nil { // a backup may have arrived during the rewrite
-		f.keepForeignFiles()
-	}
 	m := f.nextManifest(log.Entry)
+	if !f.ownsFiles() && f.keepFiles() != nil {
+		m.History = nil // leave them in place, unlisted
+		f.reportKept("")
+	}
 	suffix := ".rdb"
 	if form == Commands {
 		suffix = ".aof"

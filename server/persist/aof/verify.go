@@ -1,14 +1,11 @@
 package aof
 
 import (
-	"cmp"
 	"errors"
 	"io/fs"
 	"os"
 	"path/filepath"
-	"strings"
 	"sync/atomic"
-	"time"
 
 	"github.com/vedette-ha/vedette/internal/platform/durable"
 )
@@ -20,7 +17,9 @@ type expected struct {
 	tail     *Log                   // the file that is appended to; nil until the AOF is in use
 	// loss is set from the discovery that a file is lost until the next Publish. It needs no lock.
 	loss atomic.Pointer[error]
-	kept string // the subdirectory that keepForeignFiles has chosen for this loss, or ""
+	kept string // the subdirectory that keepFiles has chosen for this loss, or ""
+	// inherited is set if this process wrote the files before it disabled the AOF; see Folder.Inherit.
+	inherited bool
 }
 
 // expect starts to check the files of the manifest, the last of which is tail. base describes a new base
@@ -132,30 +131,9 @@ func (f *Folder) reclaim(lost bool) error {
 		old.Close()
 	}
 	if lost && f.expected.kept == "" {
-		f.keepForeignFiles()
+		_ = f.keepFiles() // Publish tries again
 	}
 	return nil
-}
-
-// keepForeignFiles links the AOF's files into a subdirectory if any of them was replaced. They may be a
-// backup that an operator meant to restore, and the rewrite overwrites or deletes them. A failure does
-// not prevent that, because acknowledged writes matter more.
-func (f *Folder) keepForeignFiles() {
-	x := &f.expected
-	// Another AOF may have a shorter manifest, and no other file name in common.
-	if !errors.Is(errors.Join(f.verifyFiles()...), durable.ErrReplaced) &&
-		!errors.Is(durable.Unchanged(f.Path(f.name+manifestSuffix), x.manifest), durable.ErrTruncated) {
-		return
-	}
-	x.kept = cmp.Or(x.kept, "replaced-"+time.Now().UTC().Format("20060102-150405"))
-	names, _ := f.listFiles()
-	kept := f.Path(x.kept)
-	_ = f.disk.Mkdir(kept)
-	for name := range names {
-		if _, ours := f.kind(name); ours && !strings.HasSuffix(name, lockSuffix) {
-			_ = f.disk.Link(f.Path(name), filepath.Join(kept, name))
-		}
-	}
 }
 
 // verify checks that the file is still at its path, and that no other process has changed its size. It is
