@@ -16,6 +16,7 @@ import (
 	"github.com/vedette-ha/vedette/server/internal/diskwait"
 	"github.com/vedette-ha/vedette/server/loop"
 	"github.com/vedette-ha/vedette/server/pace"
+	"github.com/vedette-ha/vedette/server/persist"
 	"github.com/vedette-ha/vedette/server/persist/aof"
 )
 
@@ -313,6 +314,9 @@ func (a *File) write(t *appender) {
 	case t.buf.Len() == 0:
 		return
 	case t != a.active && t.batched && a.publishing(): // a listed file may have only one unsynced batch
+		return
+	case t != a.active && t.batched && a.cfg.AOFIncrementalFsync && t.written.At-t.synced.At >= persist.FsyncEvery:
+		a.start(a.newWriteJob(t, true)) // commits would queue behind one large fsync at the end of the rewrite
 		return
 	case !fitsInline(&t.buf) || t.syncing: // a concurrent fsync can block the write
 		a.start(a.newWriteJob(t, false))

@@ -112,6 +112,25 @@ func TestAppendOnlyDuringAFullSync(t *testing.T) {
 	})
 }
 
+// The received RDB becomes the base file and counts as such, so that no early rewrite follows.
+func TestFullSyncWritesTheDatasetOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		network := memnet.New(1)
+		master := servertest.StartOn(t, network.Host("10.0.0.1"), func(c *config.Config) { c.RDBCompression = false })
+		replica := servertest.StartOn(t, network.Host("10.0.0.2"), func(c *config.Config) { c.AppendOnly, c.AutoAOFRewriteMinSize = true, 1000 })
+		master.Do("SET a", strings.Repeat("x", 100_000))
+		replica.ReplicaOf(master)
+		time.Sleep(time.Second)
+		master.Do("SET b", strings.Repeat("x", 2000))
+		time.Sleep(time.Second)
+		received, _ := os.Stat(filepath.Join(replica.Dir, "dump.rdb"))
+		base, err := os.Stat(filepath.Join(replica.Dir, "appendonlydir", "appendonly.aof.2.base.rdb"))
+		if !os.SameFile(received, base) {
+			t.Errorf("the base file is not the received one (%v) after %s rewrites", err, replica.Info("aof_rewrites"))
+		}
+	})
+}
+
 func endpoint(n *servertest.Server) config.Endpoint {
 	addr := netip.MustParseAddrPort(n.Addr)
 	return config.Endpoint{Host: addr.Addr().String(), Port: int(addr.Port())}

@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 	"io"
+	"math/rand/v2"
 	"os"
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/server/internal/bulkio"
 	"github.com/vedette-ha/vedette/server/loader"
 	"github.com/vedette-ha/vedette/server/persist"
 	"github.com/vedette-ha/vedette/server/persist/aof"
@@ -257,7 +259,9 @@ func (a *File) published(r *Rewrite, err error) {
 	a.closeAppender(a.active)
 	a.active, a.wasComplete, a.replacing = r.appender, true, false
 	h.took, h.failed, h.failures = int64((a.loop.Mono()-h.began)/time.Second), false, 0
-	a.sealedSize = r.size
+	if a.sealedSize = r.size; r.size == 0 { // the base file is a link to a received RDB
+		a.measureSealedFiles(a.active.log)
+	}
 	h.sizeAfter = a.size()
 	a.clearError()
 	a.synced = min(a.synced, a.active.synced.At-1) // a full sync may have moved the offset back
@@ -309,6 +313,11 @@ func (a *File) dropHistory() {
 	}
 	dir, log := a.dir, *a.log
 	a.loop.Go(func() {
+		var paths []string
+		for _, e := range dir.Manifest().History {
+			paths = append(paths, dir.Path(e.Name))
+		}
+		defer bulkio.Pin(paths...).Free(a.loop.Context())
 		if err := dir.DropHistory(); err != nil {
 			log.Warn().Err(err).Msg("Failed to delete old AOF files; the next rewrite will retry")
 		}
@@ -347,14 +356,16 @@ func (a *File) rewriteCron(now time.Duration) {
 	if a.rewrite != nil || a.host.Saving() || a.host.Loading() || a.repl.Loads() || a.suspended {
 		return
 	}
-	growth := a.growth()
+	growth, percentage, minSize := a.growth(), int64(a.cfg.AutoAOFRewritePercentage), a.cfg.AutoAOFRewriteMinSize
+	if a.repl.RecordsLineage() {
+		percentage, minSize = jitter(percentage, minSize, a.loop.Started.Add(h.began), a.cfg.Port)
+	}
 	switch {
 	case h.scheduled:
 	case now < a.retryAt:
 		return
 	case a.active == nil, a.replacing:
-	case a.cfg.AutoAOFRewritePercentage > 0 && a.err == nil && a.size() > a.cfg.AutoAOFRewriteMinSize &&
-		growth >= int64(a.cfg.AutoAOFRewritePercentage):
+	case percentage > 0 && a.err == nil && a.size() > minSize && growth >= percentage:
 		a.log.Info().Msgf("Starting automatic rewriting of AOF on %d%% growth", growth)
 	default:
 		return
@@ -364,6 +375,14 @@ func (a *File) rewriteCron(now time.Duration) {
 		a.retryAt = now + retryInterval
 		h.scheduled, h.failed = false, true
 	}
+}
+
+// jitter varies the rewrite thresholds by up to a quarter, because the AOFs of a replica set grow in step. The
+// percentage only falls, since disks are sized for it. The seed is the time of the last rewrite or the start,
+// so that simulations are reproducible.
+func jitter(percentage, minSize int64, last time.Time, port int) (int64, int64) {
+	r := rand.New(rand.NewPCG(uint64(last.UnixNano()), uint64(port)))
+	return percentage - r.Int64N(percentage/4+1), max(minSize, minSize+r.Int64N(minSize/4+1))
 }
 
 // growth returns the percentage by which the AOF has grown since the last rewrite.

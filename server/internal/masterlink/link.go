@@ -19,6 +19,7 @@ import (
 	"github.com/vedette-ha/vedette/replication"
 	"github.com/vedette-ha/vedette/server/appendonly"
 	"github.com/vedette-ha/vedette/server/config"
+	"github.com/vedette-ha/vedette/server/internal/bulkio"
 	"github.com/vedette-ha/vedette/server/loop"
 )
 
@@ -153,6 +154,7 @@ func (l *Link) Load(full *replication.FullSync) {
 		})
 	}
 	l.loop.Go(func() {
+		defer bulkio.Pin(path).Free(l.loop.Context())
 		err := os.Rename(full.Path, path)
 		if err == nil {
 			keep(path)

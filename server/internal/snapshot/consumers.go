@@ -45,7 +45,7 @@ func (m *Manager) PostponeRewrite() {
 func (j *job) baseProducer() func(ctx context.Context) (*os.File, error) {
 	enc, slow, write := j.encoder, j.m.saveDelay(j.encoder), j.m.aof.BaseWriter(j.aof)
 	return func(ctx context.Context) (*os.File, error) {
-		err := write(func(w io.Writer) error { return enc.Run(ctx, slow(ctx, w)) })
+		err := write(func(w io.Writer) error { return enc.Run(ctx, slow(ctx, j.pacer.Writer(ctx, w))) })
 		if err != nil {
 			enc.Abort(err) // in case the file could not be opened and Run never ran
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/encoding/rdb"
 	"github.com/vedette-ha/vedette/replication"
 	"github.com/vedette-ha/vedette/server/appendonly"
+	"github.com/vedette-ha/vedette/server/internal/bulkio"
 	"github.com/vedette-ha/vedette/server/keyspace"
 	"github.com/vedette-ha/vedette/server/pace"
 	"github.com/vedette-ha/vedette/server/persist"
@@ -47,6 +48,8 @@ type job struct {
 	err          error            // once set, no more records are sent
 	stop         context.CancelFunc
 	ended        chan struct{} // closed when the goroutine has released its files
+	pacer        bulkio.Pacer
+	pacedChanges int // Manager.Changes at the last yieldToWrites
 }
 
 const (
@@ -59,7 +62,7 @@ const (
 // begin starts a point-in-time snapshot. The caller must attach a consumer before the next
 // write.
 func (m *Manager) begin() (*job, error) {
-	j := &job{m: m, began: m.loop.Mono(), dirty: m.Changes, offset: m.repl.Stream().Offset(),
+	j := &job{m: m, began: m.loop.Mono(), dirty: m.Changes, pacedChanges: m.Changes, offset: m.repl.Stream().Offset(),
 		version: m.space.RDBVersion(), valkey: m.cfg.ValkeyFieldTTLs, ended: make(chan struct{})}
 	scan, err := m.space.BeginSnapshot(j.record)
 	if err != nil {
@@ -137,6 +140,7 @@ func (m *Manager) Step(lastIteration time.Duration) {
 		return
 	}
 	j.seal()
+	j.yieldToWrites()
 	if j.throttled = j.err == nil && !j.encoder.Ready(); j.throttled {
 		return
 	}
@@ -216,6 +220,8 @@ func (j *job) producer() func(ctx context.Context) (*os.File, error) {
 	path, o, log := j.path, j.m.fileOptions(), j.m.log
 	enc, remove, beforeRename := j.encoder, j.m.dropsSyncFiles(), j.beforeRename
 	return func(ctx context.Context) (*os.File, error) {
+		previous := bulkio.Pin(path)
+		defer j.m.loop.Go(func() { previous.Free(j.m.loop.Context()) })
 		err := persist.SaveFile(path, o, func(w io.Writer) error {
 			if err := encode(ctx, w); err != nil || beforeRename == nil {
 				return err
@@ -253,13 +259,13 @@ func (j *job) encodeTo(sync *replication.Sync) func(ctx context.Context, file io
 			if file == nil {
 				return nil
 			}
-			return enc.Run(ctx, slow(ctx, file))
+			return enc.Run(ctx, slow(ctx, j.pacer.Writer(ctx, file)))
 		}
 		out := io.Writer(sync.Transfer)
 		if file != nil {
 			out = persist.NewFanout(nil, file, sync.Transfer)
 		}
-		err := enc.Run(ctx, slow(ctx, out))
+		err := enc.Run(ctx, slow(ctx, j.pacer.Writer(ctx, out)))
 		sync.Transfer.Finish(err)
 		return err
 	}

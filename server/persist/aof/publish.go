@@ -13,6 +13,9 @@ import (
 // short.
 func (f *Folder) Create(name string, syncInterval int64, fill func(io.Writer) error) (size int64, err error) {
 	path := f.Path(name)
+	if name == f.TempBase() {
+		_ = f.disk.Remove(path) // it may be a hard link to the RDB file
+	}
 	file, err := f.disk.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC)
 	if err != nil {
 		return 0, err
