@@ -92,6 +92,10 @@ func (s *Server) loadAtStart(ready func()) {
 	case reopen != nil:
 		s.loadAOF(parts, reopen, ready)
 	default:
+		if err := s.missing.RejectStaleRDB(!s.cfg.ReplicaOf.IsZero() || s.gate.WillClose()); err != nil {
+			s.failAtStart(err)
+			return
+		}
 		s.missing.InsteadOfAppended()
 		s.loadSnapshotAtStart(func(path string) {
 			if err := s.aof.Found(path); err != nil {

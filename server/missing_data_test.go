@@ -2,9 +2,13 @@ package server
 
 import (
 	"errors"
+	"net"
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
+
+	"github.com/rs/zerolog"
 
 	"github.com/vedette-ha/vedette/server/config"
 )
@@ -78,5 +82,51 @@ func TestNothingIsMissingAfterASynchronization(t *testing.T) {
 	n.replicaOf(master)
 	if got := n.info("vedette_started_without"); got != "" {
 		t.Errorf("after a full synchronization: %s", got)
+	}
+}
+
+// Without its AOF, a server loads the RDB file, unless that very file is known to lack writes.
+func TestRDBFileAfterTheLossOfTheAOF(t *testing.T) {
+	for _, name := range []string{"current", "backup", "accepted", "stale", "stale replica"} {
+		t.Run(name, func(t *testing.T) {
+			dir := t.TempDir()
+			rdb, inDir := filepath.Join(dir, "dump.rdb"), func(c *config.Config) { c.Dir, c.AppendOnly = dir, true }
+			t.Run("first run", func(t *testing.T) {
+				n := startServer(t, inDir)
+				n.want("SET a 1", "OK")
+				if n.want("SAVE", "OK"); name != "current" {
+					n.want("SET a 2", "OK")
+				}
+			})
+			mustSucceed(t, os.RemoveAll(filepath.Join(dir, "appendonlydir")))
+			switch name {
+			case "backup":
+				mustSucceed(t, os.Chtimes(rdb, time.Time{}, time.Unix(1, 0)))
+			case "accepted":
+				mustSucceed(t, os.Remove(filepath.Join(dir, "vedette-data.stale")))
+			case "stale":
+				cfg := config.New()
+				cfg.Dir, cfg.Port, cfg.AppendOnly = dir, 0, true
+				s, err := New(Options{Config: cfg, Log: zerolog.Nop(), Listeners: []net.Listener{}})
+				mustSucceed(t, err)
+				if err := s.Run(t.Context()); !errors.Is(err, errFatalLoad) {
+					t.Errorf("Run = %v", err)
+				}
+				return
+			case "stale replica":
+				silent, err := net.Listen("tcp", "127.0.0.1:0")
+				mustSucceed(t, err)
+				defer silent.Close()
+				startServer(t, func(c *config.Config) {
+					inDir(c)
+					c.ReplicaOf = config.Endpoint{Host: "127.0.0.1", Port: silent.Addr().(*net.TCPAddr).Port}
+				}).want("DBSIZE", "0")
+				if kept, _ := filepath.Glob(rdb + ".replaced-*"); len(kept) != 1 {
+					t.Errorf("kept %q", kept)
+				}
+				return
+			}
+			startServer(t, inDir).want("GET a", "1")
+		})
 	}
 }

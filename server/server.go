@@ -330,6 +330,7 @@ func (s *Server) initComponents(o *Options) {
 	files := s.disk.Files
 	s.node.Watch(files)
 	s.missing.Watch(files)
+	s.missing.CountChanges(func() int { return s.snap.Changes })
 	s.noLoss = noloss.New(noLossHost{s}, s.cfg, &s.log, &s.loop, s.repl, s.aof, files)
 	s.gate = gate.New(s.cfg, &s.log, &s.loop, s.repl, s.paused, clusterNode, files, o.StartupGrace)
 	files.Watch(s.aof.Watch())

@@ -37,6 +37,7 @@ type Notes struct {
 	loop  *loop.Loop
 	space *keyspace.Space
 	aof   aofMarkerState
+	age   *rdbAge // a pointer, because Notes must stay comparable
 
 	rdbFile, aofFile markerFile
 }
@@ -52,7 +53,7 @@ type aofMarkerState struct {
 
 // New returns a Notes, which maintains the marker files that record whether the keyspace had data.
 func New(cfg *config.Config, log *zerolog.Logger, l *loop.Loop, space *keyspace.Space) *Notes {
-	s := &Notes{cfg: cfg, log: log, loop: l, space: space}
+	s := &Notes{cfg: cfg, log: log, loop: l, space: space, age: new(rdbAge)}
 	s.Watch(durable.NewSet(log))
 	return s
 }
@@ -64,6 +65,7 @@ func (s *Notes) Watch(files *durable.Set) {
 		return markerFile{name: name, file: files.File(durable.FileOptions{Name: "marker file " + name, Perm: 0o644, Optional: true, Shared: true})}
 	}
 	s.rdbFile, s.aofFile = register(rdbMarkerName), register(aofMarkerName)
+	s.age.file = register(staleMarkerName).file
 }
 
 // marker is the content of a marker file.
@@ -195,6 +197,9 @@ func (s *Notes) Saved() {
 // keys. complete is true if the AOF holds the dataset now, and wasComplete if it has at any time since
 // startup.
 func (s *Notes) Appended(complete, wasComplete, shuttingDown bool) {
+	if complete && s.cfg.AppendOnly {
+		s.recordStaleRDB()
+	}
 	m := &s.aof
 	interval := time.Minute
 	if m.expedite {
@@ -227,4 +232,5 @@ func (s *Notes) Appended(complete, wasComplete, shuttingDown bool) {
 func (s *Notes) Accepted() {
 	s.File = ""
 	s.aof.expedite = true
+	s.noticeRDB()
 }

@@ -1,0 +1,76 @@
+package missing
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/vedette-ha/vedette/internal/platform/durable"
+)
+
+// staleMarkerName is the marker file that identifies an RDB file that lacks writes of the AOF. Without save
+// points, that file dates from the last full sync. A backup that is put in its place has another identity.
+const staleMarkerName = "vedette-data.stale"
+
+// rdbAge finds out when the RDB file has become older than the AOF.
+type rdbAge struct {
+	file     *durable.File
+	changes  func() int // see Notes.CountChanges; may be nil
+	identity string     // of the RDB file at the last save or load, or ""
+	baseline int        // the lowest result of changes since then
+	recorded bool       // the marker file has identity
+}
+
+// CountChanges enables the detection of a stale RDB file. changes returns the number of unsaved changes.
+func (s *Notes) CountChanges(changes func() int) { s.age.changes = changes }
+
+// rdbIdentity returns the RDB file's size, modification time and name as a line, or "" if there is no file.
+func (s *Notes) rdbIdentity() string {
+	info, err := os.Stat(s.cfg.RDBPath())
+	if err != nil {
+		return ""
+	}
+	return fmt.Sprintf("%d %d %s\n", info.Size(), info.ModTime().UnixNano(), s.cfg.DBFilename)
+}
+
+// noticeRDB is called when the RDB file may be new.
+func (s *Notes) noticeRDB() {
+	if a := s.age; a.changes != nil && s.cfg.AppendOnly {
+		if identity := s.rdbIdentity(); identity != a.identity {
+			a.identity, a.baseline, a.recorded = identity, a.changes(), false
+		}
+	}
+}
+
+// recordStaleRDB writes the marker file once a change has followed the RDB file.
+func (s *Notes) recordStaleRDB() {
+	a := s.age
+	if a.identity == "" || a.recorded {
+		return
+	}
+	a.baseline = min(a.baseline, a.changes())
+	if a.recorded = a.changes() > a.baseline; a.recorded {
+		a.file.Put(filepath.Join(s.cfg.Dir, staleMarkerName), []byte(a.identity))
+		s.loop.Go(func() { _ = a.file.Flush() }) // a failure is reported and retried
+	}
+}
+
+// RejectStaleRDB is called when startup finds no AOF. It keeps the RDB file from being loaded if the marker files
+// prove that the AOF was newer. If the server can resync, the file is renamed. Otherwise it may be the last copy of
+// the data, and the result is an error that leaves the decision to the operator.
+func (s *Notes) RejectStaleRDB(canResync bool) error {
+	markerPath := filepath.Join(s.cfg.Dir, staleMarkerName)
+	stale, _ := os.ReadFile(markerPath)
+	m, _ := readMarker(filepath.Join(s.cfg.Dir, aofMarkerName))
+	if m.keys == 0 || len(stale) == 0 || string(stale) != s.rdbIdentity() {
+		return nil
+	}
+	reason := fmt.Sprintf("%s is missing, and %s lacks writes that the AOF had", s.manifestName(), s.cfg.DBFilename)
+	if !canResync {
+		return fmt.Errorf("%s. Restore the AOF, or delete %s to load the older data", reason, markerPath)
+	}
+	kept := s.cfg.RDBPath() + ".replaced-" + time.Now().UTC().Format("20060102-150405")
+	s.log.Warn().Msgf("%s: renaming it to %s, and starting empty", reason, kept)
+	return os.Rename(s.cfg.RDBPath(), kept)
+}
