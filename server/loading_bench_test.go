@@ -1,11 +1,14 @@
 package server
 
 import (
+	"encoding/binary"
+	"fmt"
 	"io"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"strconv"
+	"strings"
 	"testing"
 
 	"github.com/rs/zerolog"
@@ -18,7 +21,7 @@ import (
 )
 
 // BenchmarkLoading loads 500,000 writes of five types from an interleaved AOF, a rewritten AOF and an
-// RDB file.
+// RDB file, and 200,000 writes as the reference deployment records them.
 func BenchmarkLoading(b *testing.B) {
 	cfg := config.New()
 	cfg.Dir = b.TempDir()
@@ -59,6 +62,7 @@ func BenchmarkLoading(b *testing.B) {
 	}
 	for name, o := range map[string]loader.Source{
 		"commands": commands("commands"), "rewritten": commands("rewritten"), "snapshot": {Path: s.cfg.RDBPath()},
+		"proxied": commands(writeProxiedAOF(b, cfg.Dir, 200_000)),
 	} {
 		b.Run(name, func(b *testing.B) {
 			for b.Loop() {
@@ -84,4 +88,34 @@ func mixedWrites(n int) (out []byte) {
 		out = resp.AppendCommandString(out, append(args, string(value))...)
 	}
 	return out
+}
+
+// writeProxiedAOF writes n SETs of 500 bytes, each with its receipt and in its own batch, and returns the file's name.
+func writeProxiedAOF(b *testing.B, path string, n int) string {
+	dir, err := aof.Open(aof.Disk{}, path, "proxied")
+	if err != nil {
+		b.Fatal(err)
+	}
+	log, err := dir.Next()
+	if err != nil {
+		b.Fatal(err)
+	}
+	defer log.Close()
+	log.SetBatched(true)
+	const sessions = 16
+	var batch []byte
+	at, before, value := aof.StreamPos{ID: strings.Repeat("1", aof.ReplIDLength)}, "", strings.Repeat("v", 500)
+	for i := range n {
+		request := binary.AppendUvarint(nil, uint64(i/sessions))
+		batch = resp.AppendCommandString(batch[:0], "MULTI")
+		batch = resp.AppendCommandString(batch, "SET", "key:"+strconv.Itoa(i), value)
+		batch = resp.AppendCommandString(batch, "PING", fmt.Sprintf("resume1:R%012d\x07default%s%[2]s\x06\x05+OK\r\n", i%sessions, request))
+		batch = resp.AppendCommandString(batch, "EXEC")
+		at.Offset += int64(len(batch))
+		if err := log.Write(at.AppendInBatch(batch, before, false)); err != nil {
+			b.Fatal(err)
+		}
+		before = at.ID
+	}
+	return log.Entry.Name
 }

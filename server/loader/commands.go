@@ -77,6 +77,9 @@ func (d *decoder) decodeAppendOnly(ctx context.Context) error {
 	return io.EOF
 }
 
+// progressStep is the number of bytes between updates of the progress, and checks for cancellation.
+const progressStep = 16 << 10
+
 // decodePart decodes one file: an optional RDB preamble followed by commands.
 func (d *decoder) decodePart(ctx context.Context, p *Part, size int64, done *atomic.Int64) error {
 	f, err := p.Disk.OpenFile(p.Path, os.O_RDONLY)
@@ -99,12 +102,14 @@ func (d *decoder) decodePart(ctx context.Context, p *Part, size int64, done *ato
 	mark := 0 // number of commands before the open transaction
 	for {
 		c, err := in.Next()
-		var bad *aof.Error
+		bad, _ := err.(*aof.Error) // errors.As would allocate for every entry
 		switch {
+		case err == nil:
 		case errors.Is(err, io.EOF):
+			done.Store(in.Offset())
 			d.send(ctx)
 			return context.Cause(ctx)
-		case errors.As(err, &bad) && bad.CutOff && p.Last && d.settings.Truncated:
+		case bad != nil && bad.CutOff && p.Last && d.settings.Truncated:
 			d.cur.replay.dropOpenTransaction(mark, in.InTransaction())
 			d.cut = bad
 			// Do not count the writes after the last annotation toward the dataset's replication
@@ -115,21 +120,23 @@ func (d *decoder) decodePart(ctx context.Context, p *Part, size int64, done *ato
 			}
 			d.send(ctx)
 			return context.Cause(ctx)
-		case errors.As(err, &bad):
+		case bad != nil:
 			return d.partError(p, bad)
-		case err != nil:
+		default:
 			return err
 		}
-		done.Store(in.Offset())
+		if in.Offset()-done.Load() >= progressStep || d.settings.KeyDelay > 0 {
+			if done.Store(in.Offset()); ctx.Err() != nil {
+				return context.Cause(ctx)
+			}
+		}
 		if c.Args == nil {
 			d.annotation(p, &c, in.Integrity())
 			continue
 		}
 		d.trail.Command(c.Args[0], in.Offset()-c.Offset)
 		d.facts.At.Forget()
-		if err := d.command(ctx, &c, in.InTransaction()); err != nil {
-			return err
-		}
+		d.command(ctx, &c, in.InTransaction())
 		if !in.InTransaction() {
 			pause.after(ctx, d)
 			mark = len(d.cur.replay.cmds)
@@ -142,8 +149,14 @@ func (d *decoder) annotation(p *Part, c *aof.Command, integrity aof.Integrity) {
 	if integrity == aof.Edited && d.facts.Edited == "" {
 		d.facts.Edited = fmt.Sprintf("%s at offset %d", p.Name, c.Offset)
 	}
+	if c.StartsBatch() {
+		return
+	}
 	d.facts.At.ReadChecked(c.Remark, integrity)
 	d.trail.Remark(c.Remark)
+	if integrity == aof.Edited { // the edit is a write that no other server has
+		d.trail.Extra = max(d.trail.Extra, 1)
+	}
 }
 
 // partError returns the error for a truncated or corrupt AOF file.
@@ -179,15 +192,19 @@ func (d *decoder) decodePreamble(ctx context.Context, f aof.File, p *Part, size 
 	return l.Offset(), nil
 }
 
+// transactionRoom is the free space, in bytes, below which a batch takes no further transaction. Arguments
+// that do not fit are allocated one by one.
+const transactionRoom = 16 << 10
+
 // command adds a command to the batch. An open transaction is never split across batches, so that an
 // incomplete one can be dropped.
-func (d *decoder) command(ctx context.Context, c *aof.Command, open bool) error {
+func (d *decoder) command(ctx context.Context, c *aof.Command, open bool) {
 	size := 0
 	for _, a := range c.Args {
 		size += len(a)
 	}
 	b := d.cur
-	if full := len(b.buf)+size > cap(b.buf) || len(b.replay.cmds) >= batchRecords; full && !open && len(b.replay.cmds) > 0 {
+	if full := len(b.buf)+max(size, transactionRoom) > cap(b.buf) || len(b.replay.cmds) >= batchRecords; full && !open && len(b.replay.cmds) > 0 {
 		d.send(ctx)
 		b = d.cur
 	}
@@ -200,7 +217,6 @@ func (d *decoder) command(ctx context.Context, c *aof.Command, open bool) error 
 	if !open {
 		r.trackRun()
 	}
-	return context.Cause(ctx)
 }
 
 // dropOpenTransaction removes the commands of an incomplete transaction.
