@@ -18,7 +18,7 @@ import (
 // commit. The test creates such data by briefly setting appendfsync everysec.
 func TestReadDoesNotWaitForGroupCommit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := startCrashServer(t, frail.New("/data"), func(c *config.Config) { c.AppendFsync = config.FsyncAlways })
+		f := startCrashServer(t, frail.New(simulatedDir), func(c *config.Config) { c.AppendFsync = config.FsyncAlways })
 		c := f.dial()
 		c.expectReplies(t, []string{"SET a 1", "CONFIG SET appendfsync everysec", "SET a 2"}, "+OK", "+OK", "+OK")
 		f.srv.loop.Post(func() { // simulate 50 writers on a slow disk
@@ -62,7 +62,7 @@ func TestFsyncCountsRepeatClients(t *testing.T) {
 // When the disk is full, AOF data is buffered in memory and reported by INFO.
 func TestUnwrittenBytesAreCounted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		disk := frail.New("/data")
+		disk := frail.New(simulatedDir)
 		var full atomic.Bool
 		disk.Fail = func(_ int, op, _ string) error {
 			if op == "write" && full.Load() {

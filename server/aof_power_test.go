@@ -24,6 +24,10 @@ import (
 	"github.com/vedette-ha/vedette/server/persist/aof/frail"
 )
 
+// simulatedDir is the data directory on a simulated disk. Marker and RDB files bypass that disk, so the
+// directory must be impossible to create, even for root. Otherwise tests would share those files.
+const simulatedDir = "/proc/vedette-test"
+
 // crashServer is a server in virtual time whose AOF is on a simulated disk that can lose power.
 type crashServer struct {
 	t    *testing.T
@@ -43,7 +47,7 @@ func startCrashServer(t *testing.T, disk aof.FS, change func(*config.Config)) *c
 		t.Fatal(err)
 	}
 	cfg := config.New()
-	cfg.Dir, cfg.ProtectedMode, cfg.SavePoints, cfg.AppendOnly = "/data", false, nil, true
+	cfg.Dir, cfg.ProtectedMode, cfg.SavePoints, cfg.AppendOnly = simulatedDir, false, nil, true
 	change(cfg)
 	f := &crashServer{t: t, disk: disk, host: network.Host("10.0.0.2"), log: &strings.Builder{}, done: make(chan struct{})}
 	s, err := New(Options{Config: cfg, Log: zerolog.New(zerolog.SyncWriter(f.log)), Listeners: []net.Listener{ln}, Virtual: true})
@@ -119,7 +123,7 @@ func TestPowerLoss(t *testing.T) {
 	for seed := range uint64(25) {
 		synctest.Test(t, func(t *testing.T) {
 			r := rand.New(rand.NewPCG(seed, 7))
-			disk, durable := frail.New("/data"), 0
+			disk, durable := frail.New(simulatedDir), 0
 			for run := range 4 {
 				policy := []config.AppendFsync{config.FsyncAlways, config.FsyncEverySec, config.FsyncNo}[r.IntN(3)]
 				f := startCrashServer(t, disk, func(c *config.Config) {
@@ -161,7 +165,7 @@ func TestPowerLoss(t *testing.T) {
 // With appendfsync everysec, Hasten forces an fsync without waiting for the next second.
 func TestExpeditedFsync(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		disk := frail.New("/data")
+		disk := frail.New(simulatedDir)
 		f := startCrashServer(t, disk, func(c *config.Config) { c.AppendFsync = config.FsyncEverySec })
 		c := f.dial()
 		for i := range 30 {
@@ -196,7 +200,7 @@ func TestFailingDisk(t *testing.T) {
 		}{{config.FsyncAlways, 3}, {config.FsyncAlways, 2 * appendonly.FirstDoubts}, {config.FsyncEverySec, 3}} {
 			t.Run(fmt.Sprint(name, run), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
-					disk := frail.New("/data")
+					disk := frail.New(simulatedDir)
 					var failing atomic.Bool
 					disk.Fail = func(_ int, op, _ string) error {
 						if op == c.op && failing.Load() {

@@ -64,12 +64,12 @@ const (
 // shutdown.
 func TestRewriteWithoutAppendOnly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		disk := frail.New("/data")
+		disk := frail.New(simulatedDir)
 		f := startCrashServer(t, disk, func(c *config.Config) { c.AppendOnly = false })
 		c := f.dial()
 		c.expectReplies(t, []string{"SET a 1", "BGSAVE", "BGREWRITEAOF"}, "+OK", saveStarted, rewriteScheduled)
 		time.Sleep(5 * time.Second)
-		if !slices.Contains(disk.Files(), "/data/appendonlydir/appendonly.aof.manifest") {
+		if !slices.Contains(disk.Files(), simulatedDir+"/appendonlydir/appendonly.aof.manifest") {
 			t.Errorf("nothing was written: %q\n%s", disk.Files(), f.log)
 		}
 		c.expectReplies(t, []string{"BGREWRITEAOF", "SHUTDOWN NOSAVE"}, rewriteStarted)
@@ -84,7 +84,7 @@ func TestRewriteWithoutAppendOnly(t *testing.T) {
 // reported as a failure.
 func TestFailedOrAbortedRewrite(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		disk := frail.New("/data")
+		disk := frail.New(simulatedDir)
 		var failing atomic.Bool
 		disk.Fail = func(_ int, op, name string) error {
 			if failing.Load() && op == "open" && strings.HasSuffix(name, ".base") {
@@ -126,7 +126,7 @@ func TestFailedOrAbortedRewrite(t *testing.T) {
 // rewrite as scheduled.
 func TestEnableAOFAtRuntime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		disk := frail.New("/data")
+		disk := frail.New(simulatedDir)
 		var failing atomic.Bool
 		disk.Fail = func(_ int, op, name string) error {
 			if failing.Load() && op == "open" && strings.HasSuffix(name, ".incr.aof") {
@@ -149,7 +149,7 @@ func TestEnableAOFAtRuntime(t *testing.T) {
 			t.Errorf("the rewrite is not scheduled: %s", text[:n])
 		}
 		time.Sleep(5 * time.Second)
-		if !slices.Contains(disk.Files(), "/data/appendonlydir/appendonly.aof.1.base.rdb") {
+		if !slices.Contains(disk.Files(), simulatedDir+"/appendonlydir/appendonly.aof.1.base.rdb") {
 			t.Errorf("the AOF base file is missing: %q\n%s", disk.Files(), f.log)
 		}
 	})
@@ -173,7 +173,7 @@ func (d *blockingSyncDisk) SyncDir(name string) error {
 func TestShutdownWhileRewritePublishes(t *testing.T) {
 	for seed := range uint64(10) {
 		synctest.Test(t, func(t *testing.T) {
-			disk := &blockingSyncDisk{Disk: frail.New("/data"), wait: make(chan struct{})}
+			disk := &blockingSyncDisk{Disk: frail.New(simulatedDir), wait: make(chan struct{})}
 			f := startCrashServer(t, disk, func(c *config.Config) { c.AppendFsync = config.FsyncEverySec })
 			c := f.dial()
 			disk.held.Store(true)
@@ -197,7 +197,7 @@ func TestShutdownWhileRewritePublishes(t *testing.T) {
 // files.
 func TestSaveWhileRewritePublishes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		disk := &blockingSyncDisk{Disk: frail.New("/data"), wait: make(chan struct{})}
+		disk := &blockingSyncDisk{Disk: frail.New(simulatedDir), wait: make(chan struct{})}
 		f := startCrashServer(t, disk, func(c *config.Config) { c.Hz = 1 })
 		c := f.dial()
 		disk.held.Store(true)
@@ -217,7 +217,7 @@ func TestSaveWhileRewritePublishes(t *testing.T) {
 // Writes replayed from the incremental AOF are not in the RDB file, so they count toward save points.
 func TestReplayedWritesCountAsDirty(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		disk := frail.New("/data")
+		disk := frail.New(simulatedDir)
 		f := startCrashServer(t, disk, func(*config.Config) {})
 		f.dial().expectReplies(t, []string{"SET a 1", "RPUSH l 1 2"}, "+OK", ":2")
 		f.shutdown()

@@ -13,7 +13,7 @@ import (
 
 func TestFlushesAreLogged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := startCrashServer(t, frail.New("/data"), func(*config.Config) {})
+		f := startCrashServer(t, frail.New(simulatedDir), func(*config.Config) {})
 		c := f.dial()
 		run := func(lines ...string) {
 			for _, line := range lines {

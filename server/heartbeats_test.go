@@ -338,7 +338,7 @@ func startOnDisk(t *testing.T, disk aof.FS, fsync string) *testServer {
 		t.Fatal(err)
 	}
 	n := serve(t, Options{Listeners: []net.Listener{ln}, Virtual: true}, network.Host("10.0.0.1").Dial,
-		func(c *config.Config) { allowDebug(c); c.AppendOnly, c.Dir = true, "/data" }, func(s *Server) { s.aof.Disk = disk })
+		func(c *config.Config) { allowDebug(c); c.AppendOnly, c.Dir = true, simulatedDir }, func(s *Server) { s.aof.Disk = disk })
 	time.Sleep(time.Second)
 	n.want("CONFIG SET appendfsync "+fsync, "OK")
 	return n
@@ -351,7 +351,7 @@ func TestHeartbeatsReportAHungDisk(t *testing.T) {
 		warmUp    int // enough fast fsyncs move them to the event loop
 	}{{"fsync", "always", 0}, {"fsync", "always", 20}, {"write", "always", 0}, {"write", "always", 20}, {"write", "everysec", 0}} {
 		synctest.Test(t, func(t *testing.T) {
-			disk := hangingDisk{frail.New("/data"), c.op, new(atomic.Bool)}
+			disk := hangingDisk{frail.New(simulatedDir), c.op, new(atomic.Bool)}
 			n := startOnDisk(t, disk, c.fsync)
 			for range c.warmUp {
 				n.want("SET k v", "OK")
@@ -374,7 +374,7 @@ func TestHeartbeatsReportAHungDisk(t *testing.T) {
 
 func TestLongCommandIsNoDiskWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		disk := slowDisk{frail.New("/data"), new(atomic.Int64)}
+		disk := slowDisk{frail.New(simulatedDir), new(atomic.Int64)}
 		n := startOnDisk(t, disk, "always")
 		s := n.subscribeAs("", "")
 		disk.delay.Store(int64(20 * time.Millisecond))
@@ -391,7 +391,7 @@ func TestLongCommandIsNoDiskWait(t *testing.T) {
 
 func TestHeartbeatsReportAFullDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		disk := frail.New("/data")
+		disk := frail.New(simulatedDir)
 		disk.Room = 10_000
 		n := startOnDisk(t, disk, "everysec")
 		n.start("SETRANGE k 0 " + strings.Repeat("x", 20_000))

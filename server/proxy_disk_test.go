@@ -20,7 +20,7 @@ import (
 func TestProxySessionOutlivesAFailingDisk(t *testing.T) {
 	for _, failingOp := range []string{"write", "sync"} {
 		synctest.Test(t, func(t *testing.T) {
-			disk := frail.New("/data")
+			disk := frail.New(simulatedDir)
 			var failing atomic.Bool
 			disk.Fail = func(_ int, op, _ string) error {
 				if op == failingOp && failing.Load() {

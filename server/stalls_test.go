@@ -34,7 +34,7 @@ func (c *crashClient) responsiveness(t *testing.T) info.Responsiveness {
 
 func TestStallsNameTheCommand(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startCrashServer(t, frail.New("/data"), func(c *config.Config) { c.EnableDebugCommand = config.ActionYes }).dial()
+		c := startCrashServer(t, frail.New(simulatedDir), func(c *config.Config) { c.EnableDebugCommand = config.ActionYes }).dial()
 		for range 20 {
 			if got, err := c.do("DEBUG SLEEP 0.4"); got != "+OK" {
 				t.Fatal(got, err)
@@ -77,7 +77,7 @@ func (f slowFile) Sync() error {
 
 func TestPendingAndSlowFsyncsAreReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		disk := slowDisk{frail.New("/data"), &atomic.Int64{}}
+		disk := slowDisk{frail.New(simulatedDir), &atomic.Int64{}}
 		c := startCrashServer(t, disk, func(c *config.Config) { c.AppendFsync = config.FsyncEverySec }).dial()
 		time.Sleep(2 * time.Second)
 		disk.delay.Store(int64(8 * time.Second))
