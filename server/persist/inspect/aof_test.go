@@ -3,8 +3,11 @@ package inspect
 import (
 	"bytes"
 	"errors"
+	"fmt"
+	"hash/crc32"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/vedette-ha/vedette/internal/encoding/rdb"
@@ -38,5 +41,21 @@ func TestTruncationBeforeTheBaseFileIsRefused(t *testing.T) {
 				t.Errorf("until %d: %v, left %q\n%s", until, err, got, &out)
 			}
 		}
+	}
+}
+
+func TestFixRemovesAWholeTornBatch(t *testing.T) {
+	const body = "*2\r\n$3\r\nDEL\r\n$1\r\na\r\n#@1 0\r\n"
+	batch := func(offset int) string {
+		return fmt.Sprintf("#BATCH %d %d %d\r\n%s", offset, len(body), crc32.Checksum([]byte(body), crc32.MakeTable(crc32.Castagnoli)), body)
+	}
+	path, valid := filepath.Join(t.TempDir(), "a.aof"), batch(0)
+	if err := os.WriteFile(path, []byte(valid+strings.Replace(batch(len(valid)), "a", "\x00", 1)), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	var out bytes.Buffer
+	err := CheckAOF(&out, path, AOFOptions{Fix: true, Confirm: func(string) bool { return true }})
+	if got, _ := os.ReadFile(path); err != nil || string(got) != valid || !strings.Contains(out.String(), "checksum") {
+		t.Errorf("%v, left %q\n%s", err, got, &out)
 	}
 }
