@@ -40,6 +40,8 @@ func fileWriters() map[string]string {
 		"server/internal/restore/upload.go:Manager.beginUpload": temporary,
 		"server/persist/spill.go:spill.open":                    temporary,
 		"server/process/oom.go:OOMScore.Set":                    "a kernel setting",
+		"server/internal/bulkio/free.go:Pin":                    "shrinks only deleted files",
+		"server/missing/stale_rdb.go:Notes.RejectStaleRDB":      "evidence for the operator",
 		"server/internal/masterlink/link.go:Link.Load":          rdb,
 		"server/node/file.go:nodesFile.relock":                  nodes,
 		"server/node/file.go:nodesFile.write":                   nodes,
