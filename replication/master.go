@@ -331,6 +331,7 @@ func (n *Node) enforceOutputLimits(now time.Time) {
 			n.stats.Overruns++
 			if n.drop(r, now); r.lag(now) <= absentAfter {
 				n.stream.retention.close(r.Name()) // it is too slow, not absent
+				n.stream.trim()
 			}
 		}
 	})

@@ -143,3 +143,14 @@ func TestUnmonitoredMasterRetainsNothing(t *testing.T) {
 		t.Errorf("%d bytes are retained", w.stream.retained())
 	}
 }
+
+func TestOutputLimitStillAppliesToARespondingReplica(t *testing.T) {
+	w := newRetainer(t)
+	w.conf.FlowControl = "no"
+	w.online(7)
+	w.stream.Append(make([]byte, 17<<20))
+	w.Turn(w.now)
+	if w.wantActions("CloseReplica 10.0.0.2:7"); w.stream.retained() > 0 {
+		t.Errorf("%d bytes are retained", w.stream.retained())
+	}
+}

@@ -20,8 +20,10 @@ import (
 	"github.com/vedette-ha/vedette/backup/internal/restore"
 	"github.com/vedette-ha/vedette/backup/internal/source"
 	"github.com/vedette-ha/vedette/internal/admin"
+	"github.com/vedette-ha/vedette/internal/info"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/internal/testsupport/hang"
+	"github.com/vedette-ha/vedette/internal/testsupport/redistest"
 	"github.com/vedette-ha/vedette/vedettetest"
 )
 
@@ -231,12 +233,36 @@ func TestRunNeedsOneSnapshot(t *testing.T) {
 	}
 }
 
-func TestGapCausesABackup(t *testing.T) {
+// awaitReplicationInfo waits until the master's INFO replication satisfies ok.
+func (f *fixture) awaitReplicationInfo(ok func(fields map[string]string) bool) {
+	redistest.Eventually(f.t, "the master's replication state", func() bool {
+		return ok(info.Map(f.do(f.set.Master(), "INFO", "replication").Text()))
+	})
+}
+
+func TestRetainedStreamLeavesNoGap(t *testing.T) {
 	f := newFixture(t, "repl-backlog-size 16kb")
+	f.awaitReplicationInfo(func(m map[string]string) bool { return m["vedette_guard"] == "on" })
 	f.start()()
 	for i := range 100 {
 		f.do(f.set.Master(), "SET", "k", strconv.Itoa(i)+strings.Repeat(" ", 10_000))
 	}
+	f.awaitReplicationInfo(func(m map[string]string) bool { return m["vedette_retained_bytes"] != "0" })
+	f.start()
+	if x, got := f.index(), f.valueAt(time.Time{}, "k"); len(x.Backups) != 1 || len(x.Gaps()) > 0 || strings.TrimSpace(got) != "99" {
+		t.Errorf("%d backups, gaps %v, latest value %.10q", len(x.Backups), x.Gaps(), got)
+	}
+}
+
+func TestGapCausesABackup(t *testing.T) {
+	f := newFixture(t, "repl-backlog-size 16kb", "repl-backlog-ttl 1")
+	f.start()()
+	for i := range 100 {
+		f.do(f.set.Master(), "SET", "k", strconv.Itoa(i)+strings.Repeat(" ", 10_000))
+	}
+	f.awaitReplicationInfo(func(m map[string]string) bool {
+		return m["vedette_retained_bytes"] == "0" && info.Int(m["repl_backlog_histlen"], 0) < 500_000
+	})
 	inGap := time.Now()
 	time.Sleep(2 * catalog.Resolution)
 	f.start()
