@@ -116,3 +116,22 @@ func TestPartialDatasetIsNotSavedAtExit(t *testing.T) {
 		}
 	})
 }
+
+func TestOnlyRoutineSnapshotsOfMonitoredServersYield(t *testing.T) {
+	withFixture(t, func(t *testing.T, f *fixture) {
+		save := &job{m: &f.Manager}
+		plain := save.mayYield(0)
+		if f.repl.Monitor(); plain || !save.mayYield(0) {
+			t.Errorf("a save yields: %t on a plain server, %t on a monitored one", plain, save.mayYield(0))
+		}
+		for name, j := range map[string]*job{
+			"the only replica's sync": {sync: new(replication.Sync)},
+			"the first rewrite":       {aof: new(appendonly.Rewrite)},
+			"a rescue file":           {done: func(error) {}},
+		} {
+			if j.m = &f.Manager; j.mayYield(0) {
+				t.Errorf("%s yields", name)
+			}
+		}
+	})
+}
