@@ -36,6 +36,7 @@ type node struct {
 	login    *client.Options // of the harness
 	host     *sandbox.Host
 	address  atomic.Value // the current IP address, as a string
+	logRead  int          // bytes of its log file that checkFullSyncs has seen
 
 	mu           sync.Mutex // serializes overlapping faults
 	process      child.Process

@@ -60,6 +60,7 @@ func (w *proxiedSet) runRound(ctx context.Context, round schedule.Round) {
 	var stalls stallMeter
 	stopMeter := spawn(ctx, []*stallMeter{&stalls}, func(ctx context.Context, m *stallMeter) { m.run(ctx) })
 	var singles []singleFault
+	var overlapping []schedule.Fault
 	for i, f := range round.Faults {
 		w.result.faults++
 		single := singleFault{Fault: f, backoff: w.silentBackoff(ctx)}
@@ -78,6 +79,10 @@ func (w *proxiedSet) runRound(ctx context.Context, round schedule.Round) {
 		}
 		if single.to = time.Now(); !f.Early && !early {
 			singles = append(singles, single)
+		}
+		if overlapping = append(overlapping, f); !early {
+			w.checkFullSyncs(overlapping)
+			overlapping = nil
 		}
 	}
 	stopClients()

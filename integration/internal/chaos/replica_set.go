@@ -31,6 +31,7 @@ func (w *replicaSet) deploy(ctx context.Context) {
 		w.configure(n, w.master.ip())
 		w.release(n)
 	}
+	w.fill(ctx)
 }
 
 func (w *replicaSet) serverDirectives() []string { return nil }

@@ -152,6 +152,7 @@ func runWorld(ctx context.Context, o options, plan schedule.Plan, restores int) 
 	}
 	w.topology.deploy(ctx)
 	w.awaitRecovery(ctx, time.Now())
+	w.checkFullSyncs(nil)
 	w.checkRound(ctx)
 	if o.restores > 0 && !w.failed() {
 		w.runWithBackup(ctx, restores, func() { w.runRounds(ctx) })
@@ -181,6 +182,7 @@ func (w *world) stopNodes(keep bool) {
 }
 
 func (w *world) runRounds(ctx context.Context) {
+	defer spawn(ctx, w.servers(), requestAcks)()
 	for _, round := range w.plan.Rounds {
 		if ctx.Err() == nil && !w.failed() {
 			w.topology.runRound(ctx, round)
@@ -222,6 +224,7 @@ func (w *world) runRound(ctx context.Context, round schedule.Round) {
 	w.awaitRecovery(ctx, healed)
 	stopOperator()
 	stopObservers()
+	w.checkFullSyncs(round.Faults)
 	w.checkRound(ctx)
 }
 
