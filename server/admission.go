@@ -16,10 +16,6 @@ import (
 
 // This file tells package admission which conditions hold, and asks it about each command.
 
-// rareConditions matter to no command, and some are slow to evaluate.
-const rareConditions admission.State = 1<<admission.Mirroring | 1<<admission.Gated | 1<<admission.FullSync | 1<<admission.Unsynced | 1<<admission.Indexing |
-	1<<admission.OverLimit | 1<<admission.FailingOver | 1<<admission.ShuttingDown | 1<<admission.SlotsMoving
-
 // conditions returns those of the wanted conditions that hold. It reads them from their owners each time, so
 // that no copy can be out of date.
 func (s *Server) conditions(want admission.State) admission.State {
@@ -41,7 +37,10 @@ func (s *Server) conditions(want admission.State) admission.State {
 			admission.DiskFailed.If(s.snap.WriteErr() != nil) |
 			admission.FewReplicas.If(s.cfg.MinReplicasToWrite > 0 && want.Has(admission.FewReplicas) && !s.repl.EnoughReplicas(s.loop.Now()))
 	}
-	if want&rareConditions != 0 {
+	// Commands skip the next block. The mask must name each condition in it.
+	const background admission.State = 1<<admission.Mirroring | 1<<admission.Gated | 1<<admission.FullSync | 1<<admission.Unsynced | 1<<admission.Indexing |
+		1<<admission.OverLimit | 1<<admission.FailingOver | 1<<admission.ShuttingDown | 1<<admission.SlotsMoving
+	if want&background != 0 {
 		state |= admission.Mirroring.If(s.isReplica() && (s.cfg.ReplicaIgnoreMaxMemory || s.repl.Keeping() || s.restores.Importing())) |
 			admission.Gated.If(s.repl.Gated()) |
 			admission.FullSync.If(s.repl.LinkState() == replication.LinkTransfer) |
