@@ -54,6 +54,14 @@ func (s *Stream) PinNext() { s.seeks.pinsNext = true }
 // Pinned reports whether such a command follows the last write.
 func (s *Stream) Pinned() bool { return s.seeks.pinned > s.written }
 
+// RestoreBacklog puts p before the offset that RestoreDataset has just restored.
+func (s *Stream) RestoreBacklog(p []byte) {
+	if len(p) > 0 && !s.skipped {
+		s.ring.reset(s.ring.end - Offset(len(p)))
+		s.ring.append(p)
+	}
+}
+
 // RestoreDB records the database that is selected at the offset that has just been restored from a file.
 func (s *Stream) RestoreDB(db int) { s.seeks.selected.db, s.seeks.gap.db = db, db }
 

@@ -33,6 +33,7 @@ func (h loadHost) Settings() loader.Settings {
 		Policy:       s.cfg.MaxMemoryPolicy,
 		Now:          s.loop.TurnWall,
 		SkipChecksum: !s.cfg.RDBChecksum || s.debug.skipChecksums,
+		Backlog:      min(s.cfg.ReplBacklogSize, maxLoadedBacklog),
 		Truncated:    s.cfg.AOFLoadTruncated,
 		KeyDelay:     snapshot.KeyDelay(s.cfg.KeyLoadDelay),
 	}
@@ -65,8 +66,9 @@ func (s *Server) loadNow(from loader.Source) error {
 	return s.loads.Run(loading.Options{Source: from, Player: s.newPlayer(from)})
 }
 
-// maxCollectedDels limits the bytes of DEL commands buffered for keys found expired during a load.
-const maxCollectedDels = 64 << 20
+// maxLoadedBacklog limits the bytes that a load buffers for replicas: the last writes of an AOF, or the DELs of keys
+// that have expired.
+const maxLoadedBacklog = 64 << 20
 
 var errFatalLoad = errors.New("Fatal error loading the DB, check server logs. Exiting.") //nolint:staticcheck // Redis's log line
 
@@ -150,7 +152,7 @@ func (s *Server) loadSnapshotAtStart(ready func(path string)) {
 	// replica, so it expires nothing until then.
 	o := loader.Source{Path: s.cfg.RDBPath(), KeepExpired: !s.cfg.ReplicaOf.IsZero() || s.gate.WillClose()}
 	if !o.KeepExpired {
-		o.CollectDels = int(min(s.cfg.ReplBacklogSize, maxCollectedDels))
+		o.CollectDels = int(min(s.cfg.ReplBacklogSize, maxLoadedBacklog))
 	}
 	if _, err := os.Stat(o.Path); errors.Is(err, fs.ErrNotExist) {
 		s.missing.NoFile()

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"math/rand/v2"
 	"os"
 	"testing"
 	"time"
@@ -71,4 +72,46 @@ func TestRewindLowersTheDurableOffset(t *testing.T) {
 			t.Errorf("WAITAOF: %s, after %s full syncs", got, next.info("sync_full"))
 		}
 	})
+}
+
+// Servers that crash together differ by their last writes, which only the AOF of the newer one still has.
+func TestRestartedMasterSendsItsLastWrites(t *testing.T) {
+	const aofOnly = `EVAL "redis.set_repl(redis.REPL_AOF) redis.call('incr','n') redis.set_repl(redis.REPL_REPLICA) redis.call('incr','m')" 0`
+	for seed := range uint64(12) {
+		inVirtualTime(t, func(t *testing.T, start starter) {
+			startFrom := func(files string) *testServer {
+				n := start(t, func(c *config.Config) {
+					c.AppendOnly, c.AppendFsync, c.EnableDebugCommand = true, config.FsyncAlways, config.ActionYes
+					mustSucceed(t, os.CopyFS(c.Dir, os.DirFS(files)))
+				})
+				time.Sleep(time.Second)
+				n.want("REPLICAOF GUARD "+n.info("master_replid"), "OK")
+				return n
+			}
+			servers, random := []*testServer{startFrom(t.TempDir()), startFrom(t.TempDir())}, rand.New(rand.NewPCG(seed, 0))
+			servers[1].replicaOf(servers[0])
+			write := func() {
+				lines := []string{"INCR n", "RPUSH l x", "WAIT 2 1", "PUBLISH c m", "SELECT 1", "SELECT 0", `EVAL "redis.call('incr','a') redis.call('incr','b')" 0`}
+				for range 15 {
+					servers[0].doQuoted(lines[random.IntN(len(lines))])
+				}
+				servers[0].do("INCR n")
+				time.Sleep(time.Second)
+			}
+			write()
+			write()
+			behind, wantFullSyncs := startFrom(servers[1-seed%2].dir), "0"
+			if write(); seed%6 == 0 { // the master's AOF has other commands than its stream
+				servers[0].doQuoted(aofOnly)
+				wantFullSyncs = "1"
+			}
+			write()
+			ahead := startFrom(servers[seed%2].dir)
+			behind.replicaOf(ahead)
+			behind.want("DEBUG DIGEST", ahead.do("DEBUG DIGEST"))
+			if got := ahead.info("sync_full"); got != wantFullSyncs {
+				t.Errorf("seed %d: %s full syncs, want %s", seed, got, wantFullSyncs)
+			}
+		})
+	}
 }

@@ -86,6 +86,8 @@ type appender struct {
 	lastTimestamp int64              // last timestamp annotation, in Unix seconds
 	annotatedID   replication.ReplID // ID in the last offset annotation, or ""
 	batched       bool               // the last offset annotation was made for a checksummed batch
+	omitted       int                // bytes of the stream skipped since the last command or offset annotation
+	local         bool               // the commands since that annotation differ from the stream
 	offsetDirty   bool               // an offset annotation is due; see annotateOffset
 	annotatedAt   time.Duration      // when the last one was made, relative to server start
 
@@ -217,7 +219,7 @@ func (a *File) Insert(b []byte) {
 		}
 		a.appendPrefix(t)
 		t.buf.Append(b)
-		t.offsetDirty = true
+		t.offsetDirty, t.local = true, true
 	}
 }
 
@@ -257,6 +259,7 @@ func (a *File) drainStream(t *appender) {
 			if f.at == t.cursor.Pos() {
 				n := min(len(p), f.n)
 				t.cursor.Advance(n)
+				t.omitted += n
 				f.at, f.n = f.at+replication.Offset(n), f.n-n
 				if f.n == 0 {
 					t.skips = t.skips[1:]
@@ -267,6 +270,9 @@ func (a *File) drainStream(t *appender) {
 		}
 		if t.buf.Len() == began {
 			a.appendPrefix(t)
+		}
+		if t.omitted > 0 && t.batched {
+			t.buf.Tail, t.omitted = aof.AppendOmitted(t.buf.Tail, t.omitted), 0
 		}
 		t.cursor.CopyTo(&t.buf, len(p))
 	}
@@ -285,7 +291,7 @@ func (a *File) appendPrefix(t *appender) {
 	}
 	if t.db >= 0 {
 		t.buf.Tail = aof.AppendSelect(t.buf.Tail, t.db)
-		t.db = -1
+		t.db, t.local = -1, true
 	}
 }
 

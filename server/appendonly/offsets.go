@@ -53,7 +53,10 @@ func (a *File) annotateOffset(t *appender, atEnd bool) {
 	if batched := a.cfg.AppendFsync == config.FsyncAlways && a.Flushes(); batched != t.batched {
 		t.batched, t.annotatedID = batched, ""
 	}
-	if t.batched {
+	if t.batched && t.local {
+		t.buf.Tail = aof.AppendLocal(t.buf.Tail)
+	}
+	if t.omitted, t.local = 0, false; t.batched {
 		t.buf.Tail = at.AppendInBatch(t.buf.Tail, string(t.annotatedID), atEnd)
 	} else {
 		t.buf.Tail = at.Append(t.buf.Tail, string(t.annotatedID), atEnd)
@@ -84,5 +87,5 @@ func (t *appender) seek(to replication.Offset, db int, running []*job) {
 			j.end.At = min(j.end.At, to)
 		}
 	}
-	t.db, t.skips, t.lineageID, t.offsetDirty = db, nil, "", true
+	t.db, t.skips, t.lineageID, t.offsetDirty, t.local = db, nil, "", true, true
 }

@@ -130,6 +130,9 @@ func (d *decoder) decodePart(ctx context.Context, p *Part, size int64, done *ato
 				return context.Cause(ctx)
 			}
 		}
+		if p.Last && size-in.Offset() < d.backlog.Size {
+			d.backlog.Add(&c, in.Offset()-c.Offset, in.Integrity())
+		}
 		if c.Args == nil {
 			d.annotation(p, &c, in.Integrity())
 			continue

@@ -104,6 +104,7 @@ type decoder struct {
 	db        int // currently selected database
 	facts     Facts
 	trail     aof.Trail
+	backlog   aof.Backlog
 	cut       *aof.Error // start of the AOF's truncated tail, or nil
 	dropped   map[string]int
 	expired   int
@@ -113,8 +114,8 @@ type decoder struct {
 
 func newDecoder(from Source, set Settings, databases int, wake func()) *decoder {
 	return &decoder{
-		source:    from,
-		settings:  set,
+		source:   from,
+		settings: set, backlog: aof.Backlog{Size: set.Backlog},
 		databases: databases,
 		wake:      wake,
 		read:      make(chan *batch, 1),

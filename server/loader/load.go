@@ -42,6 +42,7 @@ type Settings struct {
 	SkipChecksum bool          // do not verify RDB checksums
 	Truncated    bool          // tolerate a truncated command at the end of the last file
 	KeyDelay     time.Duration // artificial delay per key, for tests
+	Backlog      int64         // the most bytes to return in Result.Backlog
 	Served       bool          // clients are served during the load, so avoid slow page faults
 }
 
@@ -83,6 +84,7 @@ type Result struct {
 	// Trail is the dataset's replication history, which a server monitored by sentinels records in its
 	// files.
 	Trail         aof.Trail
+	Backlog       []byte // the replication stream that ends at At, as far as the AOF has it
 	Keys, Expired int
 	Dels          []ExpiredKey   // expired keys, if they all fit within Source.CollectDels
 	Cut           *aof.Error     // start of the AOF's truncated tail, or nil
@@ -245,7 +247,7 @@ func (l *Load) End(err error) (Result, error) {
 	}
 	err = l.loadLibraries()
 	d := l.decoder
-	return Result{Facts: d.facts, Trail: d.trail, Keys: l.keys, Expired: d.expired, Dels: d.dels, Cut: d.cut, Dropped: d.dropped}, err
+	return Result{Facts: d.facts, Trail: d.trail, Backlog: d.backlog.Before(d.facts.At.Offset), Keys: l.keys, Expired: d.expired, Dels: d.dels, Cut: d.cut, Dropped: d.dropped}, err
 }
 
 // Progress describes how much of the input has been read.

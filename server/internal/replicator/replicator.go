@@ -84,6 +84,7 @@ func (d *Driver) RestoreHistory(l *loading.Result, fromAOF bool) (asMaster bool)
 		return false
 	case recorded.Chain.ID() == l.At.ID && recorded.Offset == l.At.Offset:
 		stream.RestoreDataset(recorded, asMaster)
+		stream.RestoreBacklog(l.Backlog)
 	default:
 		stream.Restore(id, offset, asMaster)
 	}
