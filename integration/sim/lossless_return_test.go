@@ -86,8 +86,8 @@ func TestAllServersLoad(t *testing.T) {
 		"all servers":                        {"n1 n2 n3", 5 * time.Second, 5500 * time.Millisecond, false},
 		"a faster master":                    {"n1 n2 n3 s1 s2 s3", 3 * time.Second, 4500 * time.Millisecond, false},
 		"a very slow master":                 {"n1 n2 n3", 15 * time.Second, 7 * time.Second, true},
-		"an unsent write":                    {"n1 n2 n3 s1 s2 s3", 5 * time.Second, 6 * time.Second, true},
-		"an unsent write on a faster master": {"n1 n2 n3 s1 s2 s3", 3 * time.Second, 4800 * time.Millisecond, true},
+		"an unsent write":                    {"n1 n2 n3 s1 s2 s3", 5 * time.Second, 6 * time.Second, false},
+		"an unsent write on a faster master": {"n1 n2 n3 s1 s2 s3", 3 * time.Second, 4800 * time.Millisecond, false},
 		"only the master":                    {"n1", 5 * time.Second, 500 * time.Millisecond, true},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -101,10 +101,8 @@ func TestAllServersLoad(t *testing.T) {
 				}
 				time.Sleep(2 * time.Second)
 				c.incrCounter()
-				fullSyncs := "sync_full:0"
 				if strings.HasPrefix(name, "an unsent write") {
 					c.writeUnacknowledged()
-					fullSyncs = "sync_full:1" // of the old master
 				}
 				for name := range strings.FieldsSeq(tc.crashed) {
 					c.inject(map[byte]string{'n': "crash ", 's': "kill "}[name[0]] + name)
@@ -126,8 +124,8 @@ func TestAllServersLoad(t *testing.T) {
 					t.Errorf("the master was replaced: %t", replaced)
 				}
 				c.awaitInSync(3)
-				if !strings.Contains(c.command(master.addr(), "INFO", "stats"), fullSyncs) {
-					t.Errorf("want %s", fullSyncs)
+				if !strings.Contains(c.command(master.addr(), "INFO", "stats"), "sync_full:0") {
+					t.Error("a replica needed a full sync")
 				}
 				if files, _ := filepath.Glob(filepath.Join(c.nodes[0].dir, "*.alone-*")); len(files) > 0 {
 					t.Errorf("rescue files: %v", files)

@@ -21,8 +21,8 @@ func (j *Judge) Recovered(n *monitor.Server) bool {
 	return n.Info.NoLoss.Recovered || restartedMaster
 }
 
-// inSyncRivals returns the rivals of n in no-loss mode. A member with newer data is one, except as in tail.go.
-// Members that cannot be compared are rivals until the others have verified n.
+// inSyncRivals returns the rivals of n in no-loss mode. A member with newer data always is one. Members that
+// cannot be compared are rivals until the others have verified n.
 func (j *Judge) inSyncRivals(n *monitor.Server) []Rival {
 	if !j.Recovered(n) {
 		return nil // its data never depended on a disk
@@ -31,9 +31,6 @@ func (j *Judge) inSyncRivals(n *monitor.Server) []Rival {
 		return nil // it is the master of this term, with all that it saved
 	}
 	newer, undecided, notNewer := j.compareMembers(n)
-	if j.mayDropTail(n, notNewer) {
-		return slices.DeleteFunc(newer, func(r Rival) bool { return r.Server == j.Master })
-	}
 	if j.verifiedBy(notNewer) {
 		return newer
 	}

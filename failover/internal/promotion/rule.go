@@ -1,7 +1,6 @@
 package promotion
 
 import (
-	"cmp"
 	"slices"
 	"time"
 
@@ -179,8 +178,6 @@ func (j *Judge) incumbent() Verdict {
 		return Eligible
 	case j.LacksAckedWrites(j.Master) && !j.IsOperatorRestore():
 		return LacksAckedWrites
-	case j.tail() == ReplicaEligible:
-		return ReplicaEligible
 	case j.staleInCycle():
 		return Behind
 	}
@@ -195,7 +192,7 @@ func (j *Judge) Restarted() Verdict {
 	if v := j.MasterData(); v != Eligible {
 		return v
 	}
-	return cmp.Or(j.tail(), j.NewTerm())
+	return j.NewTerm()
 }
 
 // NewTerm decides whether the master may lead a new no-loss term. Even if availability is preferred, a
