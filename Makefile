@@ -41,7 +41,7 @@ demo: build ## kill, freeze and move the master of the reference deployment whil
 PROGRESS = CGO_ENABLED=0 $(GO) run -pgo=off ./integration/internal/progress env $(ONE_BUILD) -json -timeout 15m
 
 # The sample compares replies with Redis, follows the tutorial, and injects faults into processes and the simulator.
-SAMPLE = -run '^Test(DifferentialScripts|SentinelProtocol|DevPage|Demo|Seeds|NoLossSeeds|ProxySeeds)$$' \
+SAMPLE = -run '^Test(DifferentialScripts|SentinelProtocol|DevPage|Demo|Seeds|NoLossSeeds|ProxySeeds|DocumentedInvariantsAreChecked)$$' \
   ./integration/e2e/compat ./integration/e2e/operations ./integration/sim
 
 test: ## run each package's tests and a sample of the integration tests (minutes); lists missing dependencies

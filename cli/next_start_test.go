@@ -17,6 +17,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/admin"
 	"github.com/vedette-ha/vedette/internal/client"
 	"github.com/vedette-ha/vedette/internal/exits"
+	"github.com/vedette-ha/vedette/internal/testsupport/hang"
 	"github.com/vedette-ha/vedette/internal/testsupport/redistest"
 )
 
@@ -105,7 +106,7 @@ func TestProxyStartCheckLogsIn(t *testing.T) {
 		{[]string{sentinel(denied), sentinel("+OK\r\n", "+PONG\r\n")}, true, false},
 		{[]string{sentinel("-ERR max number of clients reached\r\n")}, false, false},
 	} {
-		accepted, err := startcheck.Login{Sentinels: c.sentinels}.Try(t.Context(), admin.Access{Sentinels: c.sentinels, Sentinel: client.Options{Password: "hunter"}, Timeout: time.Minute}, "profile", false)
+		accepted, err := startcheck.Login{Sentinels: c.sentinels}.Try(t.Context(), admin.Access{Sentinels: c.sentinels, Sentinel: client.Options{Password: "hunter"}, Timeout: hang.Timeout}, "profile", false)
 		if accepted != c.accepted || (err != nil) != c.rejected {
 			t.Errorf("%+v: got %t, %v", c, accepted, err)
 		}

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/vedette-ha/vedette/internal/testsupport/hang"
 	"github.com/vedette-ha/vedette/internal/testsupport/redistest"
 	"github.com/vedette-ha/vedette/server"
 )
@@ -47,7 +48,7 @@ func program(t *testing.T, name string, args ...string) *exec.Cmd {
 // eventually polls ok until it returns true, and fails the test after a minute.
 func eventually(t *testing.T, what string, ok func() bool) {
 	t.Helper()
-	for deadline := time.Now().Add(time.Minute); !ok(); {
+	for deadline := time.Now().Add(hang.Timeout); !ok(); {
 		if time.Now().After(deadline) {
 			t.Fatalf("timed out waiting until %s", what)
 		}

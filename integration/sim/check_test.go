@@ -128,9 +128,9 @@ const stabilityWindow = 3 * time.Second
 func (c *cluster) check() {
 	c.t.Helper()
 	healed := time.Now()
-	took := c.await(settleTime, "convergence", c.checkConverged)
+	took := c.settle()
 	time.Sleep(stabilityWindow)
-	c.await(settleTime-time.Since(healed), "stable convergence", c.checkConverged)
+	c.settleWithin(settleTime - time.Since(healed))
 	convergedAt := time.Now()
 	c.await(10*time.Second, "write acknowledged by all replicas", func() string {
 		if !c.writer.replicatedSince(convergedAt) {

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/vedette-ha/vedette/integration/internal/invariant"
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
@@ -81,9 +82,11 @@ func (w *writer) discover(ctx context.Context, first int) string {
 // write sends SET and WAIT. It returns false if the writer should rediscover the master.
 func (w *writer) write(ctx context.Context, key string) bool {
 	w.locked(func() { w.keys = append(w.keys, key) })
+	sent := w.c.invariants.Send(time.Now(), w.addr, key)
 	if _, err := w.client.do(ctx, w.addr, "SET", key, key); err != nil {
 		return false
 	}
+	sent.Succeeded(true, invariant.NoSize)
 	w.locked(func() { w.acked = time.Now() })
 	v, err := w.client.do(ctx, w.addr, "WAIT", len(w.c.nodes)-1, waitMillis)
 	if err != nil {

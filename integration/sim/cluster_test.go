@@ -2,19 +2,17 @@ package sim
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
-	"io"
-	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
+	"github.com/vedette-ha/vedette/integration/internal/invariant"
+	"github.com/vedette-ha/vedette/integration/internal/simruntime"
 	"github.com/vedette-ha/vedette/internal/client"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/internal/testsupport/memnet"
@@ -26,7 +24,6 @@ import (
 type cluster struct {
 	t         *testing.T
 	net       *memnet.Network
-	random    io.Reader
 	start     time.Time
 	nodes     []*node
 	sentinels []*sentinelNode
@@ -35,6 +32,11 @@ type cluster struct {
 	client    *testClient // the test's own client
 	faultLog  []string
 	moved     int // number of new addresses assigned so far
+
+	// checkShape describes how the roles differ from those of a healthy deployment of this kind, or returns "".
+	checkShape func() string
+	trace      trace
+	invariants *invariant.Checker
 
 	extraConf string // appended to nodeConf in the servers' original configuration
 
@@ -58,8 +60,8 @@ func withCluster(t *testing.T, seed uint64, f func(c *cluster)) {
 // withUncheckedCluster is like withCluster but skips the final invariant check.
 func withUncheckedCluster(t *testing.T, seed uint64, f func(c *cluster)) {
 	t.Helper()
-	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(t, seed)
+	simulate(t, seed, func(t *testing.T, c *cluster) {
+		c.startReplicaSet()
 		ctx, stop := context.WithCancel(context.Background())
 		c.ctx = ctx
 		var wg sync.WaitGroup
@@ -77,7 +79,7 @@ func withUncheckedCluster(t *testing.T, seed uint64, f func(c *cluster)) {
 			wg.Wait()
 			c.scripts.Wait()
 		}()
-		c.await(settleTime, "initial convergence", c.checkConverged)
+		c.settle()
 		f(c)
 	})
 }
@@ -87,21 +89,28 @@ const (
 	observerIP = "10.0.9.1" // host of the test itself; never partitioned
 )
 
-func emptyCluster(t *testing.T, seed uint64) *cluster {
-	n := memnet.New(seed)
-	var key [32]byte
-	binary.LittleEndian.PutUint64(key[:], seed)
-	return &cluster{
-		t: t, net: n, random: &seeded{src: rand.NewChaCha8(key)}, start: time.Now(),
-		client: &testClient{host: n.Host(observerIP)},
-	}
+// simulate runs f in virtual time with a deployment that has no processes yet. Every step is traced, and
+// checked against the invariants.
+func simulate(t *testing.T, seed uint64, f func(t *testing.T, c *cluster)) {
+	t.Helper()
+	c := &cluster{}
+	t.Cleanup(func() { c.trace.finish(t, c.faultLog) }) // some checks fail only after the run
+	simruntime.Run(t, seed, func(t *testing.T) {
+		c.t, c.net, c.start, c.trace.start = t, memnet.New(seed), time.Now(), time.Now()
+		c.client = &testClient{host: c.net.Host(observerIP)}
+		c.invariants = invariant.New(func(name invariant.Name, detail string) {
+			c.trace.step("invariant", "%s is violated: %s", name, detail)
+			t.Errorf("%.3fs: %s is violated: %s", time.Since(c.start).Seconds(), name, detail)
+		})
+		f(t, c)
+	})
 }
 
-func newCluster(t *testing.T, seed uint64) *cluster {
-	c := emptyCluster(t, seed)
+func (c *cluster) startReplicaSet() {
 	n := c.net
+	c.checkShape = c.checkConverged
 	c.events = newEventRecorder(c.start)
-	dir := t.TempDir()
+	dir := c.t.TempDir()
 	for i := range 3 {
 		x := &node{c: c, name: fmt.Sprint("n", i+1), host: n.Host(fmt.Sprintf("10.0.1.%d", i+1))}
 		x.dir, x.log.start = filepath.Join(dir, x.name), c.start
@@ -112,7 +121,6 @@ func newCluster(t *testing.T, seed uint64) *cluster {
 	}
 	c.startSentinels(dir)
 	c.writer = newWriter(c)
-	return c
 }
 
 func (c *cluster) startSentinels(dir string) {

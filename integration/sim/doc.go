@@ -14,12 +14,6 @@
 // slots in a supervised Redis Cluster. pods_test.go restarts servers and sentinels as Kubernetes does.
 // proxy_test.go checks that clients of the proxy get each write executed exactly once.
 //
-// A failed run prints its faults as a script that can be replayed:
-//
-//	make nightly SEEDS=10000
-//	go test ./integration/sim -run TestSeeds -args -seed 17
-//	go test ./integration/sim -run TestScript -args -script faults.txt
-//
-// A script always injects the same faults at the same virtual times. Goroutine scheduling is not
-// deterministic, so a rare failure may take several runs to reproduce.
+// Every step is also checked against the invariants of the DESIGN.md files. One seed gives one run, and a
+// failed run keeps its trace and prints the command that replays it. See README.md.
 package sim

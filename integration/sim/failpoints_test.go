@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/vedette-ha/vedette/integration/internal/invariant"
 	"github.com/vedette-ha/vedette/internal/failpoint"
 )
 
@@ -18,6 +19,31 @@ func TestFailpointsAreFound(t *testing.T) {
 			if out := m.Output("^TestPartitionedMasterServesNothing$"); !strings.Contains(out, "got a reply") {
 				t.Errorf("seeded bug not detected: %s", out)
 			}
+		})
+	}
+}
+
+// The checks after each step name the invariant that a seeded bug violates.
+func TestFailpointsViolateInvariants(t *testing.T) {
+	for _, tt := range []struct {
+		bug  failpoint.Bug
+		test string
+		want invariant.Name
+	}{
+		{failpoint.EarlyReply, "NoLossSeeds", invariant.MembersHaveAckedWrites},
+		{failpoint.SilentDrop, "NoLossSeeds", invariant.MasterAwaitsMembers},
+		{failpoint.OpenHold, "ShardSeeds", invariant.OwnerHasAckedWrites},
+		{failpoint.NoReceipts, "ProxyResumption", invariant.RepliesAreFaultFree},
+		{failpoint.OldConnectionNotClosed, "ProxyResumption", invariant.RepliesAreFaultFree},
+		{failpoint.TrimWhenSent, "ProxyResumption", invariant.ClosesOnlyAfterEviction},
+	} {
+		t.Run(string(tt.bug), func(t *testing.T) {
+			for seed := 1; seed < 200; seed++ {
+				if strings.Contains(tt.bug.Output("^Test"+tt.test+"$", "-test.failfast=false", "-seed", fmt.Sprint(seed), "-record", t.TempDir()), string(tt.want)+" is violated") {
+					return
+				}
+			}
+			t.Errorf("%s was not violated", tt.want)
 		})
 	}
 }

@@ -306,7 +306,7 @@ func (c *cluster) restartEmpty(n *node) {
 		return reason
 	})
 	n.start("empty")
-	c.await(settleTime, "data on "+n.name, c.checkConverged)
+	c.settle()
 }
 
 // cut blocks traffic between each host in some and each host in others.

@@ -54,8 +54,7 @@ func (c *cluster) forbidInReply(addr, command, text string) {
 // Another deployment's sentinel, with the same master name, takes the address of a stopped sentinel.
 func TestForeignSentinelAtOurAddress(t *testing.T) {
 	for _, how := range []string{"new", "moved"} {
-		t.Run(how, func(t *testing.T) {
-			t.Parallel()
+		runParallel(t, how, func(t *testing.T) {
 			withProxy(t, 1, false, func(c *cluster, _ *proxyNode) {
 				c.withOtherDeployment("m", func(theirs []*sentinelNode, conf string) {
 					stopped := c.sentinels[0]
@@ -112,8 +111,7 @@ func (c *cluster) expectClientsAt(master string) {
 func TestServerJoinsAnotherDeployment(t *testing.T) {
 	for _, name := range []string{"other", "m"} {
 		for i, role := range []string{"master", "replica"} {
-			t.Run(name+"/"+role, func(t *testing.T) {
-				t.Parallel()
+			runParallel(t, name+"/"+role, func(t *testing.T) {
 				withUncheckedCluster(t, 1, func(c *cluster) {
 					c.writer.end()
 					c.withOtherDeployment(name, func(theirs []*sentinelNode, _ string) {
@@ -168,8 +166,7 @@ func TestUnmonitoredMasterIsAdopted(t *testing.T) {
 // The master lists a replica at an address that is not that replica's own.
 func TestApparentReplicaAddress(t *testing.T) {
 	for ip, cause := range map[string]string{"127.0.0.6": "loopback address", "10.0.7.1": "another server replies there"} {
-		t.Run(ip, func(t *testing.T) {
-			t.Parallel()
+		runParallel(t, ip, func(t *testing.T) {
 			withUncheckedCluster(t, 1, func(c *cluster) {
 				c.writer.end()
 				c.throttle(time.Second)

@@ -99,7 +99,7 @@ func TestMinReplicasMasterPartitioned(t *testing.T) {
 			t.Errorf("the master was isolated at %v, and acknowledged %v", cut, isolated)
 		}
 		c.clearFaults()
-		c.await(settleTime, "convergence", c.checkConverged)
+		c.settle()
 		c.wantKept(master, append(replicated, isolated...), len(replicated))
 	})
 }
@@ -117,7 +117,7 @@ func TestMinReplicasMasterPartitionedWithReplica(t *testing.T) {
 			t.Fatalf("the master is %s; %s acknowledged %d writes, and returned %v", c.currentMaster(), promoted.name, len(acked), err)
 		}
 		c.clearFaults()
-		c.await(settleTime, "convergence", c.checkConverged)
+		c.settle()
 		c.wantKept(c.awaitWritable("probe", c.nodes...), append(replicated, isolated...), len(replicated))
 	})
 }

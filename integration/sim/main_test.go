@@ -2,18 +2,14 @@ package sim
 
 import (
 	"os"
-	"runtime/debug"
 	"testing"
+
+	"github.com/vedette-ha/vedette/integration/internal/simruntime"
 )
 
-// TestMain speeds up the simulation. It makes garbage collection less frequent, since seeds allocate
-// much and retain little, and puts files on tmpfs, since real disk latency is invisible in virtual
-// time.
-func TestMain(m *testing.M) {
-	debug.SetGCPercent(800)
-	if dir, err := os.MkdirTemp("/dev/shm", "vedette-sim"); err == nil {
-		defer os.RemoveAll(dir)
-		os.Setenv("TMPDIR", dir)
-	}
-	m.Run()
+func TestMain(m *testing.M) { os.Exit(simruntime.Main(m)) }
+
+// runParallel runs a subtest in a process of its own. It replaces t.Parallel.
+func runParallel(t *testing.T, name string, f func(*testing.T)) {
+	t.Run(name, func(t *testing.T) { simruntime.Isolate(t, func() { f(t) }) })
 }

@@ -46,7 +46,9 @@ func (c *cluster) replaceMembers(r *rand.Rand) {
 		c.pollAgreement(rejoinTimeout)
 	}
 	c.attachUnknownServers()
-	c.await(reclaimTimeout, "agreement", c.checkAgreement)
+	attached := time.Now()
+	c.dissolveOtherDeployment()
+	c.await(reclaimTimeout-time.Since(attached), "agreement", c.checkAgreement)
 	old := c.node(c.currentMaster())
 	c.faultLog = append(c.faultLog, fault{time.Since(c.start), "kill " + old.name}.String())
 	old.kill()
@@ -204,6 +206,29 @@ func (c *cluster) attachUnknownServers() {
 			_, err := a.do(ctx, n.addr(), "REPLICAOF", master.host.IP(), "6379")
 			c.must(err)
 		}
+	}
+}
+
+// dissolveOtherDeployment handles wiped sentinels that have formed their own cluster around a server that the
+// others had forgotten. Two deployments never merge (docs/concepts/identity.md), so once that server follows
+// the master, an operator sets those sentinels up again. It acts only if they report the other deployment.
+func (c *cluster) dissolveOtherDeployment() {
+	master := c.node(c.currentMaster())
+	if master == nil || c.pollAgreement(rejoinTimeout) == "" {
+		return
+	}
+	var others []*sentinelNode
+	for _, s := range c.sentinels {
+		if m, _ := c.master(s); m["num-slaves"] == "0" && strings.Contains(c.command(s.addr(), "SENTINEL", "FACTS", "m"), `"JoinedSet"`) {
+			others = append(others, s)
+			s.kill()
+		}
+	}
+	for _, s := range others {
+		c.faultLog = append(c.faultLog, fault{time.Since(c.start), "provision " + s.name}.String())
+		s.disk.Erase()
+		c.must(os.WriteFile(s.path, fmt.Appendf(nil, sentinelConf, master.host.IP()), 0o644))
+		s.start()
 	}
 }
 

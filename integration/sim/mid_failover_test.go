@@ -25,7 +25,6 @@ func TestLateCommands(t *testing.T) {
 					continue // delaying MULTI also delays the rest of its transaction
 				}
 				t.Run(p.String(), func(t *testing.T) {
-					t.Parallel()
 					withCluster(t, 1, func(c *cluster) { w.delayCommand(c, p) })
 				})
 			}
@@ -184,8 +183,7 @@ func TestQuorumLostAndRegained(t *testing.T) {
 	}
 	for _, step := range []string{"+odown", "+try-failover", "+selected-slave", "+promoted-slave", "+switch-master", "+slave-reconf-sent"} {
 		for name, lose := range lose {
-			t.Run(step+" "+name, func(t *testing.T) {
-				t.Parallel()
+			runParallel(t, step+" "+name, func(t *testing.T) {
 				withCluster(t, 1, func(c *cluster) {
 					c.addLatency()
 					time.Sleep(quietPeriod)

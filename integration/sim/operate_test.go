@@ -59,7 +59,7 @@ func TestDesiredSeeds(t *testing.T) {
 				t.Fatal("a change was refused")
 			}
 			c.inject("start n3")
-			c.await(settleTime, "convergence", c.checkConverged)
+			c.settle()
 			stop := every(300*time.Millisecond, change)
 			c.run(generateScript(n))
 			stop()

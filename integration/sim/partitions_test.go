@@ -41,8 +41,7 @@ func TestEveryBridge(t *testing.T) {
 
 // killMasterDuring runs a subtest that kills and restarts the master during the given partition.
 func killMasterDuring(t *testing.T, cut string) {
-	t.Run(cut, func(t *testing.T) {
-		t.Parallel()
+	runParallel(t, cut, func(t *testing.T) {
 		script, err := readScript("1s " + cut + "\n3s kill n1\n6s start n1 anew\n8s heal")
 		if err != nil {
 			t.Fatal(err)

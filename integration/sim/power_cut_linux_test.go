@@ -3,7 +3,6 @@ package sim
 import (
 	"path/filepath"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/vedette-ha/vedette/integration/internal/chaos/sandbox"
@@ -21,8 +20,7 @@ func TestSnapshotSurvivesPowerCut(t *testing.T) {
 			t.Error(err)
 		}
 	}()
-	synctest.Test(t, func(t *testing.T) {
-		c := emptyCluster(t, 1)
+	simulate(t, 1, func(_ *testing.T, c *cluster) {
 		c.extraConf = "shutdown-on-sigterm nosave now force\n"
 		n := &node{c: c, name: "n1", host: c.net.Host("10.0.1.1"), dir: disk.Dir}
 		c.nodes = append(c.nodes, n)

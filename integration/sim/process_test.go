@@ -14,6 +14,8 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/vedette-ha/vedette/failover"
+	"github.com/vedette-ha/vedette/integration/internal/invariant"
 	"github.com/vedette-ha/vedette/internal/testsupport/memnet"
 	"github.com/vedette-ha/vedette/internal/text/conf"
 	"github.com/vedette-ha/vedette/sentinel"
@@ -117,7 +119,7 @@ func (n *node) configure() {
 	text := nodeConf + n.c.extraConf + "dir " + n.dir + "\n"
 	switch {
 	case n.nodesConf != "":
-		text += "cluster-enabled yes\ncluster-node-timeout 3000\n"
+		text += fmt.Sprintf("cluster-enabled yes\ncluster-node-timeout %d\n", invariant.NodeTimeout.Milliseconds())
 		n.c.must(os.WriteFile(filepath.Join(n.dir, "nodes.conf"), []byte(n.nodesConf), 0o644))
 	case n.name != "n1":
 		text += "replicaof " + n.c.nodes[0].host.IP() + " 6379\n"
@@ -139,6 +141,7 @@ func (n *node) start(how string) {
 	case "wiped":
 		n.wipe()
 	case "rolled-back":
+		n.c.invariants.Waive(invariant.MembersHaveAckedWrites) // the server keeps its copy ID
 		n.c.copyDir(n.dir+".backup", n.dir)
 	case "anew":
 		n.configure()
@@ -153,7 +156,7 @@ func (n *node) start(how string) {
 	p := &process{host: n.host}
 	o := server.Options{
 		Config: cfg, Log: n.log.logger(), Listeners: []net.Listener{ln}, Dial: p.dial, Virtual: true,
-		Turn: p.gate.wait, Wall: n.clock.read, StartupGrace: server.DefaultStartupGrace,
+		Turn: p.gate.wait, Trace: n.traceServer(p), Wall: n.clock.read, StartupGrace: server.DefaultStartupGrace,
 	}
 	if n.nodesConf != "" {
 		bus, err := n.host.Listen(":16379")
@@ -196,6 +199,7 @@ type sentinelNode struct {
 	proc        *process
 	log         logBuffer
 	spy         spy
+	masters     atomic.Pointer[[]failover.Master] // its replicated state
 	clock
 	helloFault
 }
@@ -216,7 +220,7 @@ func (s *sentinelNode) start() {
 	s.c.must(err)
 	p := &process{host: s.host(), spy: &s.spy}
 	x, err := sentinel.New(sentinel.Options{
-		Config: cf.Config, Version: "0", Log: s.log.logger(), Disk: s.disk, Random: s.c.random,
+		Config: cf.Config, Version: "0", Log: s.log.logger(), Disk: s.disk,
 		Turn: p.gate.wait, Wall: s.clock.read, Trace: s.traceMachine,
 		Dial: func(ctx context.Context, network, addr string) (net.Conn, error) {
 			conn, err := p.dial(ctx, network, addr)
@@ -296,16 +300,4 @@ func (j *logBuffer) String() string {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	return strings.Join(j.lines, "\n")
-}
-
-// seeded is a deterministic random source that is safe for concurrent use.
-type seeded struct {
-	mu  sync.Mutex // guards src
-	src interface{ Read([]byte) (int, error) }
-}
-
-func (s *seeded) Read(b []byte) (int, error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.src.Read(b)
 }

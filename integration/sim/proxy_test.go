@@ -133,7 +133,12 @@ type application struct {
 	conn            *client.Conn
 	key             string
 	pushed, counted int
-	expected        []string
+	expected        []expectedReply
+}
+
+type expectedReply struct {
+	text  string
+	write bool
 }
 
 func newApplication(c *cluster, key string) *application {
@@ -149,7 +154,7 @@ func newApplication(c *cluster, key string) *application {
 // Blocking pop.
 func (a *application) send(program string) {
 	add := func(want any, args ...any) {
-		a.expected = append(a.expected, fmt.Sprint(want))
+		a.expected = append(a.expected, expectedReply{fmt.Sprint(want), args[0] != "GET"})
 		_ = a.conn.Send(args...) // receive reports a broken connection
 	}
 	for _, op := range program {
@@ -186,14 +191,21 @@ func (a *application) receive(exact bool) error {
 	defer cancel()
 	for ; len(a.expected) > 0; a.expected = a.expected[1:] {
 		v, err := a.conn.Receive(ctx)
-		if err != nil && v.Err() == nil {
-			return fmt.Errorf("%s was disconnected: %w", a.key, err)
+		if v.Err() != nil {
+			err = nil // an error reply is a wrong reply
 		}
 		if len(v.Array) == 1 {
 			v = v.Array[0]
 		}
-		if exact && v.Text() != a.expected[0] {
-			return fmt.Errorf("%s got a wrong reply: %.100q, want %.20q", a.key, v.Text(), a.expected[0])
+		want := a.expected[0]
+		if exact {
+			a.c.invariants.ProxyReply(a.key, want.write, v.Text(), want.text, err)
+		}
+		if err != nil {
+			return fmt.Errorf("%s was disconnected: %w", a.key, err)
+		}
+		if exact && v.Text() != want.text {
+			return fmt.Errorf("%s got a wrong reply: %.100q, want %.20q", a.key, v.Text(), want.text)
 		}
 	}
 	return nil
@@ -278,7 +290,7 @@ func (p *proxyNode) runSeed(n uint64, noLoss bool) {
 		faults = append(faults, fault{f.at + 3*time.Second, strings.TrimSuffix(f.line, " empty")})
 	}
 	c.run(faults)
-	c.await(settleTime, "convergence", c.checkConverged)
+	c.settle()
 	stop.Store(true)
 	wg.Wait()
 	for _, a := range apps {

@@ -52,7 +52,7 @@ func (c *cluster) prepareRestore(mode restoreMode) {
 	if mode.noLoss {
 		c.command(c.sentinels[0].addr(), "SENTINEL", "SET", "m", "no-loss", "yes")
 	}
-	time.Sleep(3 * time.Second)
+	c.settle()
 	c.configureAll("key-load-delay", "1000")
 	c.configureAll("rdb-key-save-delay", "1000")
 }
@@ -98,8 +98,7 @@ func (c *cluster) wantWholeDataset(counter int) {
 // restart of all servers.
 func TestRestore(t *testing.T) {
 	for _, mode := range restoreModes()[:4] {
-		t.Run(fmt.Sprintf("%+v", mode), func(t *testing.T) {
-			t.Parallel()
+		runParallel(t, fmt.Sprintf("%+v", mode), func(t *testing.T) {
 			withIdleCluster(t, *firstSeed, func(c *cluster) {
 				c.prepareRestore(mode)
 				members := func() []string {

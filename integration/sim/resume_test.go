@@ -64,7 +64,6 @@ func TestResume(t *testing.T) {
 							continue
 						}
 						t.Run(p.String(), func(t *testing.T) {
-							t.Parallel()
 							withCluster(t, 1, func(c *cluster) { w.runInterrupted(c, m, p) })
 						})
 					}
@@ -81,7 +80,6 @@ func TestResumeInNoLossMode(t *testing.T) {
 			for _, p := range w.recordFaultPoints(t) {
 				if p.changesState() {
 					t.Run(p.String(), func(t *testing.T) {
-						t.Parallel()
 						withCluster(t, 1, func(c *cluster) { w.runInterrupted(c, interruption{name: "the failover leader dies"}, p) })
 					})
 				}
@@ -98,14 +96,7 @@ func (w failoverVariant) prepare(c *cluster) {
 	c.t.Helper()
 	_, err := c.client.doWithin(context.Background(), 5*time.Second, c.sentinels[0].addr(), "SENTINEL", "SET", "m", "no-loss", "yes")
 	c.must(err)
-	c.await(5*time.Second, "complete in-sync set", func() string {
-		for _, s := range c.sentinels {
-			if m, err := c.master(s); err != nil || m["no-loss-state"] != "safe" {
-				return fmt.Sprint(m["no-loss-state"], err)
-			}
-		}
-		return ""
-	})
+	c.settleWithin(5 * time.Second)
 }
 
 // recordFaultPoints runs an undisturbed failover and returns its fault points.

@@ -15,7 +15,7 @@ func withoutFullSync(t *testing.T, seed uint64, faults func(c *cluster, a *appli
 		}
 		before := count()
 		faults(c, a)
-		c.await(settleTime, "convergence", c.checkConverged)
+		c.settle()
 		a.longestPause(100 * time.Millisecond)
 		c.await(settleTime, "caught-up replicas", func() string { return c.checkReplication(c.node(c.currentMaster())) })
 		if a.checkData(true); count() > before {

@@ -134,7 +134,7 @@ func TestAbortAfterFencing(t *testing.T) {
 			t.Errorf("the link of the fenced replica is %s", link)
 		}
 		c.clearFaults()
-		c.await(10*time.Second, "convergence", c.checkConverged)
+		c.settleWithin(10 * time.Second)
 		a.longestPause(100 * time.Millisecond)
 		a.checkData(true)
 	})

@@ -154,7 +154,7 @@ func TestAllSentinelsRestart(t *testing.T) {
 		withCluster(t, 1, func(c *cluster) {
 			time.Sleep(quietPeriod)
 			restart(c)
-			c.await(10*time.Second, "recovery", c.checkConverged)
+			c.settleWithin(10 * time.Second)
 			time.Sleep(10 * time.Second)
 			if n := c.events.count(0, "+sdown master") + c.events.count(0, "+switch-master"); n > 0 {
 				t.Errorf("%d unexpected failover events", n)
@@ -227,7 +227,7 @@ func TestMasterReturnsAsReplica(t *testing.T) {
 		c.inject("kill n1")
 		c.await(10*time.Second, "switch", c.switchedFrom(c.nodes[0].addr(), c.sentinels...))
 		c.inject("start n1")
-		c.await(settleTime, "the return of the old master", c.checkConverged)
+		c.settle()
 		now := c.node(c.currentMaster())
 		now.kill()
 		time.Sleep(300 * time.Millisecond)

@@ -11,6 +11,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/vedette-ha/vedette/integration/internal/simruntime"
 )
 
 var (
@@ -47,9 +49,8 @@ func eachSeed(t *testing.T, count uint64, run func(t *testing.T, n uint64)) {
 	}
 	for n := first; n <= last; n++ {
 		t.Run(fmt.Sprint(n), func(t *testing.T) {
-			t.Parallel()
 			defer func() { p.ran(n, t.Failed()) }()
-			run(t, n)
+			simruntime.Isolate(t, func() { run(t, n) })
 		})
 	}
 }

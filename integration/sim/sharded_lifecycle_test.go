@@ -86,7 +86,7 @@ func TestShardsMoveToNewAddresses(t *testing.T) {
 						time.Sleep(time.Duration(s.r.IntN(1500)) * time.Millisecond)
 						moved[i].start("")
 					}
-					s.await(settleTime, "healthy cluster", s.checkHealthy)
+					s.settle()
 					s.await(settleTime, "complete dataset", s.checkKeys)
 					s.fill("key", 10)
 					s.await(settleTime, "sentinels without the old addresses", func() string {
@@ -131,7 +131,7 @@ func TestWholeClusterMoves(t *testing.T) {
 					s.must(os.WriteFile(x.path, bytes.ReplaceAll(text, []byte(old), []byte(s.nodes[0].host.IP())), 0o644))
 					x.start()
 				}
-				s.await(settleTime, "healthy cluster", s.checkHealthy)
+				s.settle()
 				s.await(settleTime, "complete dataset", s.checkKeys)
 			})
 		})

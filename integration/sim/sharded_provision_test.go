@@ -18,7 +18,7 @@ func TestProvisionCopiesDefinitions(t *testing.T) {
 			n.kill()
 			n.start("anew")
 		}
-		s.await(settleTime, "healthy cluster", s.checkHealthy)
+		s.settle()
 		module, err := filepath.Abs("../../module/examples/delif.wasm")
 		s.must(err)
 		for _, command := range [][]any{

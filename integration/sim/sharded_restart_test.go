@@ -40,14 +40,13 @@ func (s *sharded) restartSwapped(i, k int) {
 func TestNodesSwapAddresses(t *testing.T) {
 	for _, mode := range []supervision{unsupervised, supervised, supervisedNoLoss} {
 		for _, pair := range [][2]int{{0, 1}, {3, 4}, {0, 4}, {0, 3}} {
-			t.Run(fmt.Sprint(mode, pair), func(t *testing.T) {
-				t.Parallel()
+			runParallel(t, fmt.Sprint(mode, pair), func(t *testing.T) {
 				withSharded(t, *firstSeed, mode, 1, func(s *sharded) {
 					s.fill("key", 20)
 					s.restartSwapped(pair[0], pair[1])
 					time.Sleep(15 * time.Second) // longer than failover-timeout
 					s.await(settleTime, "complete dataset", s.checkKeys)
-					s.await(settleTime, "healthy cluster", s.checkHealthy)
+					s.settle()
 					s.fill("key", 10)
 				})
 			})
@@ -95,7 +94,7 @@ func TestNodesReturnAtNewAddresses(t *testing.T) {
 				n.host = s.net.Host(fmt.Sprint("10.0.4.", i+1))
 				n.start("")
 				time.Sleep(3 * time.Second)
-				s.await(settleTime, "healthy cluster", s.checkHealthy)
+				s.settle()
 				s.await(settleTime, "complete dataset", s.checkKeys)
 				if view := s.command(n.addr(), "CLUSTER", "NODES"); !strings.Contains(view, n.addr()+"@16379 myself") {
 					s.t.Errorf("%s, %s: %s advertises its old address", mode, n.addr(), n.name)
@@ -110,8 +109,7 @@ func TestNodesReturnAtNewAddresses(t *testing.T) {
 func TestStaleMasterIsReplaced(t *testing.T) {
 	for _, mode := range []supervision{unsupervised, supervised} {
 		for _, disk := range []string{"empty", "old", "all old", "wiped"} {
-			t.Run(string(mode)+" "+disk, func(t *testing.T) {
-				t.Parallel()
+			runParallel(t, string(mode)+" "+disk, func(t *testing.T) {
 				withSharded(t, *firstSeed, mode, 1+int(*firstSeed+1)%2, func(s *sharded) {
 					s.restartStale(disk)
 					for range 30 {
@@ -159,7 +157,7 @@ func TestRestartedMasterKeepsItsRole(t *testing.T) {
 				time.Sleep(time.Second)
 				s.restartStale("old")
 				s.fill(tagOf(0), 1)
-				s.await(settleTime, "healthy cluster", s.checkHealthy)
+				s.settle()
 				if role := s.role(s.nodes[0]); role != "master" {
 					s.t.Errorf("n1 has role %s", role)
 				}
@@ -193,8 +191,7 @@ func TestElectionAcrossSites(t *testing.T) {
 // The node with the newest data returns at the master's address, but is its former replica.
 func TestNewerReplicaTakesTheMastersAddress(t *testing.T) {
 	for _, mode := range []supervision{unsupervised, supervised, supervisedNoLoss} {
-		t.Run(string(mode), func(t *testing.T) {
-			t.Parallel()
+		runParallel(t, string(mode), func(t *testing.T) {
 			withSharded(t, *firstSeed, mode, 1, func(s *sharded) {
 				s.fill("key", 10)
 				s.command(s.nodes[0].addr(), "SAVE")
@@ -203,7 +200,7 @@ func TestNewerReplicaTakesTheMastersAddress(t *testing.T) {
 				s.restartSwapped(0, 3)
 				time.Sleep(15 * time.Second)
 				s.await(settleTime, "complete dataset", s.checkKeys)
-				s.await(settleTime, "healthy cluster", s.checkHealthy)
+				s.settle()
 				s.fill("key", 10)
 			})
 		})

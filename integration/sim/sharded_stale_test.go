@@ -46,7 +46,7 @@ func (s *sharded) divergeFirstReplica() (replica *node, key string) {
 	s.must(err)
 	s.must(os.WriteFile(replica.confPath(), append(text, "rename-command DECRBY \"\"\n"...), 0o644))
 	replica.start("")
-	s.await(settleTime, "healthy cluster", s.checkHealthy)
+	s.settle()
 	for range 3 { // each time, the automatic full sync is delayed for longer
 		s.until("replica in sync", func() bool { return s.info(replica, "vedette_not_ready") == "" })
 		time.Sleep(time.Second)

@@ -9,9 +9,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
+	"github.com/vedette-ha/vedette/integration/internal/invariant"
 	"github.com/vedette-ha/vedette/internal/info"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/internal/slot"
@@ -48,8 +48,9 @@ func tagOf(number int) string {
 
 // withSharded runs f against a healthy cluster with the given number of replicas per shard.
 func withSharded(t *testing.T, seed uint64, mode supervision, replicas int, f func(s *sharded)) {
-	synctest.Test(t, func(t *testing.T) {
-		s := &sharded{cluster: emptyCluster(t, seed), r: rand.New(rand.NewPCG(seed, 2))}
+	simulate(t, seed, func(t *testing.T, c *cluster) {
+		s := &sharded{cluster: c, r: rand.New(rand.NewPCG(seed, 2))}
+		c.checkShape = s.checkHealthy
 		dir := t.TempDir()
 		defer func() {
 			if t.Failed() {
@@ -58,16 +59,15 @@ func withSharded(t *testing.T, seed uint64, mode supervision, replicas int, f fu
 			s.stop()
 		}()
 		s.startNodes(dir, 3*(1+replicas))
-		s.await(settleTime, "healthy cluster", s.checkHealthy)
+		s.settle()
 		if mode != unsupervised {
 			s.startSentinels(dir)
 			s.awaitInfo("cluster_sentinels")
-			time.Sleep(3 * time.Second) // let the sentinels record the masters in the Raft log
+			s.settle()
 		}
 		if mode == supervisedNoLoss {
 			s.command(s.sentinels[0].addr(), "SENTINEL", "SET", "m", "no-loss", "yes")
-			s.awaitInfo("noloss_term")
-			time.Sleep(3 * time.Second) // the replicas join the in-sync set
+			s.settle()
 		}
 		f(s)
 	})
@@ -139,11 +139,14 @@ func (s *sharded) checkHealthy() string {
 	return ""
 }
 
-// route sends a command to n3, and follows redirections.
+// route sends a command on one key to n3, and follows redirections.
 func (s *sharded) route(args ...any) (v resp.Value, err error) {
 	ctx, addr := context.Background(), s.nodes[2].addr()
 	for range 4 {
-		v, err = s.client.do(ctx, addr, args...)
+		sent := s.invariants.Send(time.Now(), addr, fmt.Sprint(args[1]))
+		if v, err = s.client.do(ctx, addr, args...); err == nil {
+			sent.Succeeded(args[0] == "SET", invariant.NoSize)
+		}
 		args := strings.Fields(v.Text())
 		if v.Err() == nil || args[0] != "MOVED" && args[0] != "ASK" {
 			break

@@ -22,8 +22,7 @@ import (
 
 func inEachMode(t *testing.T, replicas int, f func(s *sharded)) {
 	for _, mode := range []supervision{unsupervised, supervised, supervisedNoLoss} {
-		t.Run(string(mode), func(t *testing.T) {
-			t.Parallel()
+		runParallel(t, string(mode), func(t *testing.T) {
 			withSharded(t, *firstSeed, mode, replicas, f)
 		})
 	}
@@ -132,7 +131,7 @@ func (s *sharded) checkMembers(replicas int, removed ...*node) {
 			return view
 		})
 	}
-	s.await(settleTime, "healthy cluster", s.checkHealthy)
+	s.settle()
 	s.await(settleTime, "complete dataset", s.checkKeys)
 	s.fill("after", 10)
 }
@@ -352,7 +351,7 @@ func TestToolFixesDefinitions(t *testing.T) {
 			n.kill()
 			n.start("anew")
 		}
-		s.await(settleTime, "healthy cluster", s.checkHealthy)
+		s.settle()
 		module, err := filepath.Abs("../../module/examples/delif.wasm")
 		s.must(err)
 		const library = "#!lua name=%s\nredis.register_function('%[1]s', function() return %d end)"
@@ -387,8 +386,7 @@ func (s *sharded) free(force bool) error {
 // has restarted without its latest writes and a replica has died.
 func TestToolFree(t *testing.T) {
 	for _, mode := range []supervision{supervised, supervisedNoLoss} {
-		t.Run(string(mode), func(t *testing.T) {
-			t.Parallel()
+		runParallel(t, string(mode), func(t *testing.T) {
 			withSharded(t, *firstSeed, mode, 1, func(s *sharded) {
 				s.fill("key", 30)
 				s.wantError(s.free(false), "the sentinels are alive")
@@ -423,7 +421,7 @@ func TestToolFree(t *testing.T) {
 				s.until("supervision of n5", func() bool {
 					return s.info(s.nodes[4], "cluster_sentinels") == s.info(s.nodes[2], "cluster_sentinels")
 				})
-				s.await(settleTime, "healthy cluster", s.checkHealthy)
+				s.settle()
 				s.nodes[1].kill()
 				s.until("failover", func() bool { return s.role(s.nodes[4]) == "master" })
 				s.await(settleTime, "complete dataset", s.checkKeys)

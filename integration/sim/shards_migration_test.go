@@ -157,7 +157,7 @@ func (s *shards) clearFaults() {
 // check verifies the invariants that must hold after all faults have ended.
 func (s *shards) check() {
 	s.t.Helper()
-	took := s.await(settleTime, "two shards with all their replicas", s.checkSupervised)
+	took := s.settle()
 	s.awaitWrites()
 	s.await(settleTime, "exactly one owner per key", s.checkKeyPlacement)
 	s.readOnly.Store(true)

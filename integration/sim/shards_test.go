@@ -12,7 +12,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/slot"
@@ -38,8 +37,8 @@ const movingSlots = 1000
 func withShards(t *testing.T, seed uint64, f func(s *shards)) *history {
 	t.Helper()
 	h := &history{}
-	synctest.Test(t, func(t *testing.T) {
-		s := newShards(t, seed, h)
+	simulate(t, seed, func(t *testing.T, c *cluster) {
+		s := newShards(c, seed, h)
 		ctx, stop := context.WithCancel(context.Background())
 		var clients sync.WaitGroup
 		defer func() {
@@ -53,12 +52,12 @@ func withShards(t *testing.T, seed uint64, f func(s *shards)) *history {
 				s.net.Host(clusterClientIP(i)).Kill()
 			}
 		}()
-		s.await(settleTime, "supervised cluster", s.checkSupervised)
+		s.settle()
 		for i := range 2 {
 			_, err := s.client.doWithin(context.Background(), 5*time.Second, s.sentinels[0].addr(), "SENTINEL", "SET", fmt.Sprint("m/", i+1), "no-loss", "yes")
 			s.must(err)
 		}
-		s.await(settleTime, "no-loss mode", s.checkNoLossSafe)
+		s.settle()
 		h.begun = time.Now()
 		for i := range numClusterClients {
 			v := &clusterClient{s: s, client: &testClient{host: s.net.Host(clusterClientIP(i))}, id: i, r: rand.New(rand.NewPCG(seed, uint64(i))), owners: map[string]string{}}
@@ -70,9 +69,10 @@ func withShards(t *testing.T, seed uint64, f func(s *shards)) *history {
 	return h
 }
 
-func newShards(t *testing.T, seed uint64, h *history) *shards {
-	s := &shards{cluster: emptyCluster(t, seed), h: h, r: rand.New(rand.NewPCG(seed, 1))}
-	dir := t.TempDir()
+func newShards(c *cluster, seed uint64, h *history) *shards {
+	s := &shards{cluster: c, h: h, r: rand.New(rand.NewPCG(seed, 1))}
+	c.checkShape = s.checkSupervised
+	dir := c.t.TempDir()
 	var lines []string
 	for i := range 6 {
 		s.ids = append(s.ids, fmt.Sprintf("%040x", i+1))
@@ -136,19 +136,6 @@ func (s *shards) checkSupervised() string {
 	return ""
 }
 
-// checkNoLossSafe returns "" if all sentinels report no-loss-state safe for both shards, or else the
-// problem.
-func (s *shards) checkNoLossSafe() string {
-	for _, at := range s.sentinels {
-		for i := range 2 {
-			if m := s.shard(at, i+1); m["no-loss-state"] != "safe" {
-				return fmt.Sprintf("%s reports for shard %d: %q", at.name, i+1, m["no-loss-state"])
-			}
-		}
-	}
-	return ""
-}
-
 const numClusterClients = 3
 
 func clusterClientIP(i int) string { return fmt.Sprintf("10.0.3.%d", i+1) }
@@ -187,7 +174,7 @@ func (v *clusterClient) step(ctx context.Context) {
 		if r.addr = v.owners[tag]; r.addr == "" {
 			r.addr = v.s.nodes[v.r.IntN(len(v.s.nodes))].addr()
 		}
-		began := time.Now()
+		began, sent := time.Now(), v.s.invariants.Send(time.Now(), r.addr, r.key)
 		reply, err := v.client.do(ctx, r.addr, r.args()...)
 		if refused := reply.Err(); refused != nil {
 			v.owners[tag] = ""
@@ -206,6 +193,7 @@ func (v *clusterClient) step(ctx context.Context) {
 			return
 		}
 		v.owners[tag] = r.addr
+		sent.Succeeded(r.writes(), r.size(reply))
 		v.s.h.record(v.id, r, began, time.Now(), r.output(reply), true)
 		return
 	}

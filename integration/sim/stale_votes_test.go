@@ -116,8 +116,7 @@ func TestStaleSDownDeposesNoMaster(t *testing.T) {
 		{"inbound", 1, 2, 4 * s, 3 * s}, {"with-replica", 2, 2, 4 * s, s}, {"stopped", 2, 2, 4 * s, 3 * s},
 		{"both", 2, 5, 4 * s, s}, {"servers", 2, 5, 6 * s, s},
 	} {
-		t.Run(fmt.Sprint(o.how, i), func(t *testing.T) {
-			t.Parallel()
+		runParallel(t, fmt.Sprint(o.how, i), func(t *testing.T) {
 			withUncheckedCluster(t, uint64(i), func(c *cluster) {
 				c.throttle(s)
 				// The extra sentinels are configured with a replica's address, under the same master

@@ -10,8 +10,7 @@ import (
 // otherwise the master resumes.
 func TestStuckFailoverIsAborted(t *testing.T) {
 	for i := range 4 {
-		t.Run(fmt.Sprint(i), func(t *testing.T) {
-			t.Parallel()
+		runParallel(t, fmt.Sprint(i), func(t *testing.T) {
 			withCluster(t, uint64(i), func(c *cluster) {
 				old, target, next := c.nodes[0], c.nodes[1], c.nodes[2]
 				c.awaitReply(0, c.sentinels[0].addr(), "SENTINEL SET m down-after-milliseconds 2000", "OK")
@@ -30,7 +29,7 @@ func TestStuckFailoverIsAborted(t *testing.T) {
 				c.awaitReply(3*time.Second, old.addr(), "INFO replication", "no-failover")
 				c.net.HealAll()
 				target.proc.resume()
-				c.await(settleTime, "repair", c.checkConverged)
+				c.settle()
 				c.awaitReply(0, target.addr(), "GET last", "acknowledged")
 			})
 		})

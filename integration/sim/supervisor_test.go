@@ -30,8 +30,7 @@ func TestSecondClusterStandsBy(t *testing.T) {
 	a, b := strings.Repeat("a", 16), strings.Repeat("b", 16)
 	for i, secrets := range [][2]string{{}, {a, a}, {a, b}} {
 		for _, ip := range []string{"10.0.1.1", "10.0.1.2"} {
-			t.Run(fmt.Sprint(ip, "-", i), func(t *testing.T) {
-				t.Parallel()
+			runParallel(t, fmt.Sprint(ip, "-", i), func(t *testing.T) {
 				withCluster(t, uint64(i), func(c *cluster) { secondCluster(c, ip, secrets) })
 			})
 		}
@@ -64,13 +63,13 @@ func secondCluster(c *cluster, ip string, secrets [2]string) {
 		s.kill()
 		s.start()
 	}
-	c.await(settleTime, "restart", c.checkConverged)
+	c.settle()
 	standBy()
 	c.nodes[0].kill()
 	c.awaitEvent("failover", 2*time.Second, c.events.expect("+switch-master m"))
 	time.Sleep(30 * time.Second)
 	c.nodes[0].start("")
-	c.await(5*time.Second, "repair", c.checkConverged)
+	c.settleWithin(5 * time.Second)
 	standBy()
 	c.awaitReply(0, extra[0].addr(), "SENTINEL REMOVE other", "OK")
 	c.throttle(0)

@@ -140,7 +140,7 @@ func TestShardSurvivorSeeds(t *testing.T) {
 				return ""
 			})
 			s.clearFaults()
-			s.await(settleTime, "no-loss mode", s.checkNoLossSafe)
+			s.settle()
 			s.migrate()
 			s.check()
 		}).checkLinearizable(t)
