@@ -19,7 +19,7 @@ func TestLongRestoreInNoLossMode(t *testing.T) {
 	harness.Parallel(t)
 	s := harness.StartSet(t, harness.Plain, harness.With(reference.AOF), harness.ServerLines(debugConf))
 	s.SetNoLoss("yes")
-	s.AwaitSafe()
+	s.AwaitSettled()
 	proxy, b := s.AddProxy(), newBackupTool(t, "--sentinel", s.Sentinels[0].Addr())
 	s.WriteKeys(s.Servers[0], "restored")
 	b.create()

@@ -52,7 +52,7 @@ func TestLongReplacingDataFilesByHand(t *testing.T) {
 			harness.Parallel(t)
 			s := harness.StartSet(t, harness.Plain, harness.ServerLines(debugConf, "appendfsync always", "appendonly "+appendOnly))
 			s.SetNoLoss("yes")
-			s.AwaitSafe()
+			s.AwaitSettled()
 			master, b := s.Servers[0], newBackupTool(t, "--sentinel", s.Sentinels[0].Addr())
 			s.WriteKeys(master, "restored")
 			b.create()

@@ -17,7 +17,7 @@ func TestLongDisasterRecoveryPages(t *testing.T) {
 		"vedette cli -h 10.0.0.2 -p 26379 " + harness.CodeOf(t, "concepts/restarts.md", "Rolling back to older data", "text")[0]
 	s := harness.StartSet(t, harness.ServerLines("appendonly no"))
 	for i, promotesReplica := range []bool{true, false, false} {
-		s.AwaitSafe()
+		s.AwaitSettled()
 		for _, p := range s.Servers {
 			p.Freeze() // so that no failover starts between the crashes
 		}

@@ -16,7 +16,7 @@ import (
 func newDurableSet(t *testing.T) *harness.Set {
 	s := harness.StartSet(t, harness.Plain, harness.With(reference.AOF))
 	s.SetNoLoss("yes")
-	s.AwaitSafe()
+	s.AwaitSettled()
 	return s
 }
 
@@ -70,7 +70,6 @@ func TestDurabilityIsChecked(t *testing.T) {
 		awaitFiles(p, "sentinel.conf", "vedette-sentinel-*/raft.db")
 	}
 	s.AwaitSettled()
-	s.AwaitNoLossState("safe")
 	s.WriteKeys(s.Servers[0], "after")
 	all := append(s.Servers[:len(s.Servers):len(s.Servers)], s.Sentinels...)
 	for _, p := range all {

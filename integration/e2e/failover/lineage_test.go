@@ -13,7 +13,6 @@ import (
 func TestMasterReturnsWithAnOldSnapshot(t *testing.T) {
 	harness.Parallel(t)
 	s := harness.StartSet(t, harness.Plain, harness.Servers(harness.Need(t, "redis-server"), harness.Vedette, harness.Vedette))
-	s.AwaitGuards()
 	old := s.Servers[0]
 	s.WriteKeys(old, "saved")
 	harness.Dial(t, old).Do("SAVE")

@@ -14,13 +14,13 @@ func TestNoLossUnderOtherSentinels(t *testing.T) {
 	harness.Parallel(t)
 	s := harness.StartSet(t, harness.Plain)
 	s.SetNoLoss("yes")
-	s.AwaitSafe()
+	s.AwaitSettled()
 	s.WriteKeys(s.Servers[0], "first")
 
 	old := replaceSentinels(s)
 	s.AwaitWhy("by another sentinel cluster")
 	s.SetNoLoss("yes")
-	s.AwaitSafe()
+	s.AwaitSettled()
 	for _, p := range old {
 		p.Restart()
 	}
@@ -31,7 +31,7 @@ func TestNoLossUnderOtherSentinels(t *testing.T) {
 		}
 		return err
 	})
-	s.AwaitSafe()
+	s.AwaitNoLossState("safe")
 	s.WriteKeys(s.Servers[0], "second")
 	for _, p := range old {
 		p.Kill()

@@ -60,8 +60,8 @@ func TestNoLossPlannedRestart(t *testing.T) {
 	s.Servers[2].Kill()
 	s.Servers[2].Restart()
 	s.AddSentinels(harness.Vedette, 3)
-	harness.SentinelSet(t, s.Sentinels[0], harness.MasterName, "no-loss", "yes")
-	s.AwaitSafe()
+	s.SetNoLoss("yes")
+	s.AwaitSettled()
 	s.WriteKeys(s.Servers[0], "before")
 	for _, p := range s.Servers {
 		go func() { _, _ = harness.Query(p, "SHUTDOWN", "SAVE") }() // the connection closes without a reply
@@ -89,7 +89,7 @@ func TestNoLossPlannedRestart(t *testing.T) {
 		}
 		return nil
 	})
-	s.AwaitSafe()
+	s.AwaitSettled()
 	s.CheckKeys(master, "before")
 	s.WriteKeys(master, "after")
 }

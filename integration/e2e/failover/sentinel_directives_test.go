@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -77,7 +78,16 @@ func TestSentinelDirectives(t *testing.T) {
 		}
 		return err
 	})
-	if r, err := harness.Query(first, "ACL", "LOG"); err != nil || len(r.Elems) != 0 {
+	checkNoFailoverDenials(t, first)
+}
+
+// checkNoFailoverDenials ignores the optional permissions for detecting drift, which a sentinel tries after 20 s.
+func checkNoFailoverDenials(t *testing.T, p *harness.Process) {
+	t.Helper()
+	isRequired := func(denial harness.Reply) bool {
+		return !slices.Contains([]string{"config|get", "acl|list"}, harness.Pairs(denial)["object"])
+	}
+	if r, err := harness.Query(p, "ACL", "LOG"); err != nil || slices.ContainsFunc(r.Elems, isRequired) {
 		t.Errorf("ACL denials for the sentinel user: %q, %v", r.Raw, err)
 	}
 }

@@ -74,8 +74,8 @@ func TestLongNoLossOtherZone(t *testing.T) {
 	harness.NeedLong(t)
 	harness.Parallel(t)
 	s := newZonedSet(t, "", "a", "a", "a")
-	harness.SentinelSet(t, s.Sentinels[0], harness.MasterName, "no-loss", "yes")
-	s.AwaitSafe()
+	s.SetNoLoss("yes")
+	s.AwaitSettled()
 	if r, _ := harness.Query(s.Sentinels[0], "SENTINEL", "SET", harness.MasterName, "no-loss-other-zone", "yes"); !strings.Contains(r.Raw, "two zones") {
 		t.Fatalf("enabled in one zone: %s", r.Raw)
 	}

@@ -34,7 +34,7 @@ func TestLongMixedVersionsFallBack(t *testing.T) {
 		t.Run(tc.older, func(t *testing.T) {
 			u := &upgrade{Set: harness.StartSet(t, harness.Plain, harness.Servers(tc.servers...))}
 			u.SetNoLoss("yes")
-			u.AwaitSafe()
+			u.AwaitSettled()
 			u.SentinelCommand(0, "SET", harness.MasterName, "fast-detection", "auto")
 			upgraded := u.Sentinels
 			if tc.older == "sentinel" {

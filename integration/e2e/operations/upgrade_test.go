@@ -44,7 +44,7 @@ func TestLongUpgradeFromFirstRelease(t *testing.T) {
 	u.swapSentinel(u.Sentinels[2], harness.Vedette)
 	u.swapDataServers(harness.Vedette)
 	u.SetNoLoss("yes")
-	u.AwaitSafe()
+	u.AwaitSettled()
 	u.writer.AwaitMore(t, 20)
 	t.Logf("upgraded after %v", time.Since(began).Round(time.Millisecond))
 
@@ -184,7 +184,7 @@ func TestLongUpgradeToLineage(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	u.AwaitGuards()
+	u.AwaitSettled()
 	u.WriteKeys(master, "wiped")
 	master.Kill()
 	for _, name := range []string{"appendonlydir", "dump.rdb", "dump.rdb.monitored"} {

@@ -3,56 +3,9 @@ package harness
 import (
 	"fmt"
 	"os"
-	"slices"
 	"strconv"
 	"strings"
-
-	"github.com/vedette-ha/vedette/internal/reference"
 )
-
-// AwaitSettled waits until all sentinels report every instance healthy and agree on the master. Vedette
-// sentinels must have bootstrapped their Raft cluster, and a set with [reference.NoLoss] must be safe.
-func (s *Set) AwaitSettled() {
-	s.T.Helper()
-	Eventually(s.T, func() error {
-		for _, p := range s.Sentinels {
-			if err := s.checkSettled(p); err != nil {
-				return fmt.Errorf("%s: %w", p.Name, err)
-			}
-		}
-		_, err := s.AgreedMaster()
-		return err
-	})
-}
-
-// checkSettled returns nil if sentinel p has discovered all instances and reports them healthy.
-func (s *Set) checkSettled(p *Process) error {
-	m, err := QueryMap(p, "SENTINEL", "MASTER", MasterName)
-	if err != nil {
-		return err
-	}
-	want := map[string]string{"flags": "master", "num-slaves": strconv.Itoa(len(s.Servers) - 1),
-		"num-other-sentinels": strconv.Itoa(len(s.Sentinels) - 1)}
-	if s.spec.has(reference.NoLoss) {
-		want["no-loss-state"] = "safe"
-	}
-	for field, v := range want {
-		if m[field] != v {
-			return fmt.Errorf("%s is %q, not %q", field, m[field], v)
-		}
-	}
-	if slices.Contains(append(p.Args, p.Program), Vedette) {
-		if err := CheckBootstrapped(p, len(s.Sentinels)); err != nil {
-			return err
-		}
-	}
-	for _, of := range []string{"REPLICAS", "SENTINELS"} {
-		if err := CheckInstancesHealthy(p, of); err != nil {
-			return err
-		}
-	}
-	return nil
-}
 
 // AgreedMaster returns the master that all running sentinels report, or an error if they disagree.
 func (s *Set) AgreedMaster() (*Process, error) {
@@ -122,18 +75,6 @@ func (s *Set) CheckTopology(master *Process) error {
 	return nil
 }
 
-// AwaitSafe waits until no-loss-state is "safe", meaning the replica set tolerates one server failure.
-func (s *Set) AwaitSafe() {
-	s.T.Helper()
-	Eventually(s.T, func() error {
-		m, err := QueryMap(s.Sentinels[0], "SENTINEL", "MASTER", MasterName)
-		if err == nil && m["no-loss-state"] != "safe" {
-			err = fmt.Errorf("%s, copies %s", m["no-loss-state"], m["no-loss-copies"])
-		}
-		return err
-	})
-}
-
 // AwaitNoLossState waits until every sentinel reports that no-loss-state.
 func (s *Set) AwaitNoLossState(want string) {
 	s.T.Helper()
@@ -143,21 +84,6 @@ func (s *Set) AwaitNoLossState(want string) {
 				return fmt.Errorf("%s: no-loss-state %q (%v)", p.Name, m["no-loss-state"], err)
 			}
 			return nil
-		})
-	}
-}
-
-// AwaitGuards waits until the sentinels have enabled the replica guard on every Vedette server. The
-// guard keeps a replica from discarding its data without their permission.
-func (s *Set) AwaitGuards() {
-	s.T.Helper()
-	for _, p := range s.Servers {
-		Eventually(s.T, func() error {
-			r, err := Query(p, "INFO", "replication")
-			if err == nil && p.Program == Vedette && !strings.Contains(r.Text, "vedette_guard:on") {
-				err = fmt.Errorf("%s: the replica guard is off: %s", p.Name, r.Text)
-			}
-			return err
 		})
 	}
 }

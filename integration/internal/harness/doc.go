@@ -37,7 +37,8 @@
 //
 // # Sharing the host
 //
-// Begin a test with [Parallel] or [Alone]. The host may be busy, so poll instead of sleeping. [Need] skips
+// Begin a test with [Parallel] or [Alone]. The host may be busy, so poll instead of sleeping, and call
+// [Set.AwaitSettled] before a step that needs a healthy deployment. [Need] skips
 // a test whose program is not installed; add that program to integration/missing.sh. Name a test that
 // takes over a minute TestLong*, and call [NeedLong]. A new package calls [Main] from its TestMain.
 package harness

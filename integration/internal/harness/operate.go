@@ -65,6 +65,7 @@ func (s *Set) FailOver(p *Process, retryCodes ...string) *Process {
 // SetNoLoss enables or disables no-loss mode. The change may take effect after it returns.
 func (s *Set) SetNoLoss(value string) {
 	s.T.Helper()
+	s.noLoss = value == "yes"
 	Eventually(s.T, func() error {
 		_, err := Query(s.Sentinels[0], "SENTINEL", "SET", MasterName, "no-loss", value)
 		if err != nil && strings.Contains(err.Error(), "NOTYET") {

@@ -30,7 +30,8 @@ type Set struct {
 	CLIBinary string   // for [Set.Tool]; the default is [Vedette]
 	Env       []string // added to the environment of the tools
 
-	spec spec
+	noLoss bool // no-loss mode was requested
+	spec   spec
 	credentials
 }
 
@@ -70,6 +71,7 @@ func Monitor(t *testing.T, port int, variations ...Variation) *Set {
 func newSet(t *testing.T, variations []Variation) *Set {
 	t.Helper()
 	s := &Set{T: t, spec: newSpec(variations)}
+	s.noLoss = s.spec.has(reference.NoLoss)
 	s.Quorum, s.credentials = s.spec.quorum, newCredentials(t, &s.spec)
 	return s
 }
@@ -92,6 +94,9 @@ func (s *Set) AddSentinel(binary string) *Process {
 // AddSentinels starts n more sentinels, and waits as [Set.AwaitSettled] does.
 func (s *Set) AddSentinels(binary string, n int) {
 	s.T.Helper()
+	if len(s.Sentinels) == 0 { // a new sentinel cluster has only its configuration
+		s.noLoss = s.spec.has(reference.NoLoss)
+	}
 	for range n {
 		s.AddSentinel(binary)
 	}
