@@ -14,6 +14,6 @@
 // slots in a supervised Redis Cluster. pods_test.go restarts servers and sentinels as Kubernetes does.
 // proxy_test.go checks that clients of the proxy get each write executed exactly once.
 //
-// Every step is also checked against the invariants of the DESIGN.md files. One seed gives one run, and a
+// Every step is also checked against the invariants of the DESIGN.md files. A seed repeats its run, and a
 // failed run keeps its trace and prints the command that replays it. See README.md.
 package sim

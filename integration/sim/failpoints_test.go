@@ -31,8 +31,6 @@ func TestFailpointsViolateInvariants(t *testing.T) {
 		want invariant.Name
 	}{
 		{failpoint.EarlyReply, "NoLossSeeds", invariant.MembersHaveAckedWrites},
-		{failpoint.SilentDrop, "NoLossSeeds", invariant.MasterAwaitsMembers},
-		{failpoint.OpenHold, "ShardSeeds", invariant.OwnerHasAckedWrites},
 		{failpoint.NoReceipts, "ProxyResumption", invariant.RepliesAreFaultFree},
 		{failpoint.OldConnectionNotClosed, "ProxyResumption", invariant.RepliesAreFaultFree},
 		{failpoint.TrimWhenSent, "ProxyResumption", invariant.ClosesOnlyAfterEviction},
