@@ -131,6 +131,7 @@ func (s *Stream) seek(p *seek) {
 	shared, _ := lineage.Shared(s.Dataset(), lineage.Dataset{Chain: p.chain, Offset: int64(p.to)})
 	if Offset(shared) == p.to && p.to >= s.ring.first {
 		s.ring.truncate(p.to)
+		s.seeks.gap.end = min(s.seeks.gap.end, p.to) // a restored backlog overlaps the gap, and writes may follow p.to
 	} else {
 		s.ring.reset(p.to)
 		s.seeks.gap.span = span{max(s.written, s.seeks.pinned), p.to}

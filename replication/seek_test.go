@@ -55,9 +55,12 @@ func (h *historyServer) saved() lineage.Dataset {
 }
 
 func (h *historyServer) load(from *historyServer) {
-	d, db := from.saved(), max(from.DB(), 0)
+	d, db, backlog := from.saved(), max(from.DB(), 0), from.history[from.Start():]
 	h.Stream = NewStream(h.size, h.newID)
 	h.RestoreDataset(d, h.master)
+	if from == h && d.Offset%2 == 0 { // its AOF has checksums
+		h.RestoreBacklog([]byte(backlog))
+	}
 	h.RestoreDB(db)
 	if h.history, h.data, h.tainted, h.linkDB = from.history, from.data, from.tainted, db; !h.master {
 		h.SetDB(db)
@@ -214,5 +217,30 @@ func TestNoResyncAcrossAFailedCommand(t *testing.T) {
 	s.Shift()
 	if got := s.Decide(Request{ID: testID(1), Offset: parent.Offset + 1}); got != OtherHistory {
 		t.Errorf("got %v", got)
+	}
+}
+
+// The offsets over which a restarted server has rewound are reused for writes, which its replicas must not skip.
+func TestRewindIntoARestoredBacklog(t *testing.T) {
+	ids := seqIDs()
+	server := func() *historyServer { return &historyServer{Stream: NewStream(1<<20, ids), master: true} }
+	old, next, absent := server(), server(), server()
+	old.Activate()
+	old.apply("s0;")
+	old.apply("w1;")
+	next.follow(t, old, 0)
+	absent.follow(t, old, 0)
+	old.apply("p2;")
+	old.apply("p3;")
+	old.load(old)
+	next.master = true
+	next.Shift()
+	next.apply("s0;")
+	next.apply("w4;")
+	if kind := old.follow(t, next, 2); kind != "rewind" {
+		t.Fatal(kind)
+	}
+	if kind := absent.follow(t, old, 2); absent.data != next.data || kind != "partial" {
+		t.Errorf("%s: %q, want %q", kind, absent.data, next.data)
 	}
 }
