@@ -196,13 +196,13 @@ func (s *Stream) limitRetention(conf *Config, consumers []*Replica, now time.Tim
 	limit, hasRoom := max(dataset, minRetainedBytes), free < 0 || free >= dataset+diskReserve
 	err := t.fault(s.retained(), hasRoom)
 	for _, r := range slices.Clone(consumers) {
-		if !r.streaming {
+		if r.cursor == nil {
 			continue
 		}
 		if behind := int64(s.ring.first - r.cursor.pos); behind > max(limit, conf.Output.Hard) || behind > 0 && err != nil {
 			t.log.printf(Warning, "Disconnecting replica %s: the stream that it lacks cannot be retained", r.Name())
 			drop(r, now)
-		} else if t.enabled && hasRoom && conf.Output.Hard > 0 && r.isAbsent(now) {
+		} else if r.streaming && t.enabled && hasRoom && conf.Output.Hard > 0 && r.isAbsent(now) {
 			r.cursor.beginCatchUp()
 		}
 	}

@@ -154,3 +154,19 @@ func TestOutputLimitStillAppliesToARespondingReplica(t *testing.T) {
 		t.Errorf("%d bytes are retained", w.stream.retained())
 	}
 }
+
+// A replica that joins a running snapshot may depend on retained bytes before it streams.
+func TestRetentionFaultDisconnectsASyncingReplica(t *testing.T) {
+	w := newRetainer(t)
+	w.Disconnected(w.online(7), w.now)
+	w.OfferSnapshot()
+	w.write(12)
+	r := w.replica(8, "PSYNC ? -1", Peer{})
+	if r.cursor == nil || r.cursor.pos >= w.stream.Start() {
+		t.Fatal("the replica has not joined the snapshot at a retained offset")
+	}
+	w.free = 0
+	if w.write(1); len(w.Replicas()) > 0 {
+		t.Errorf("the replica needs offset %d, but the stream starts at %d", r.cursor.pos, w.stream.oldest())
+	}
+}
