@@ -5,6 +5,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -87,7 +88,7 @@ func TestNothingIsMissingAfterASynchronization(t *testing.T) {
 
 // Without its AOF, a server loads the RDB file, unless that very file is known to lack writes.
 func TestRDBFileAfterTheLossOfTheAOF(t *testing.T) {
-	for _, name := range []string{"current", "backup", "accepted", "stale", "stale replica"} {
+	for _, name := range []string{"current", "backup", "copy with its time", "accepted", "stale", "stale replica"} {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
 			rdb, inDir := filepath.Join(dir, "dump.rdb"), func(c *config.Config) { c.Dir, c.AppendOnly = dir, true }
@@ -102,9 +103,16 @@ func TestRDBFileAfterTheLossOfTheAOF(t *testing.T) {
 			switch name {
 			case "backup":
 				mustSucceed(t, os.Chtimes(rdb, time.Time{}, time.Unix(1, 0)))
+			case "copy with its time": // as by cp -p, rsync -a or tar
+				data, err := os.ReadFile(rdb)
+				mustSucceed(t, err)
+				stat, err := os.Stat(rdb)
+				mustSucceed(t, err)
+				mustSucceed(t, errors.Join(os.Rename(rdb, rdb+".old"), os.WriteFile(rdb, data, 0o600), os.Chtimes(rdb, time.Time{}, stat.ModTime())))
 			case "accepted":
 				mustSucceed(t, os.Remove(filepath.Join(dir, "vedette-data.stale")))
 			case "stale":
+				wantStaleRDBPredicted(t, dir)
 				cfg := config.New()
 				cfg.Dir, cfg.Port, cfg.AppendOnly = dir, 0, true
 				s, err := New(Options{Config: cfg, Log: zerolog.Nop(), Listeners: []net.Listener{}})
@@ -128,5 +136,36 @@ func TestRDBFileAfterTheLossOfTheAOF(t *testing.T) {
 			}
 			startServer(t, inDir).want("GET a", "1")
 		})
+	}
+}
+
+// wantStaleRDBPredicted checks that CheckStart rejects the stale RDB file in dir only for servers that would exit.
+func wantStaleRDBPredicted(t *testing.T, dir string) {
+	me, peer := strings.Repeat("a", 40), strings.Repeat("b", 40)
+	node := func(myRole, mySlots, peerRole string) func(*config.Config) {
+		return func(c *config.Config) {
+			c.ClusterEnabled = true
+			text := me + " 127.0.0.1:7000@17000 myself," + myRole + " 0 0 1 connected" + mySlots + "\n" +
+				peer + " 127.0.0.1:7001@17001 " + peerRole + " 0 0 1 connected\nvars currentEpoch 1 lastVoteEpoch 0\n"
+			mustSucceed(t, os.WriteFile(filepath.Join(dir, "nodes.conf"), []byte(text), 0o600))
+		}
+	}
+	for name, configure := range map[string]func(*config.Config){
+		"lone master":       func(*config.Config) {},
+		"lone cluster node": node("master -", " 0-16383", "master -"),
+		"lone new node":     func(c *config.Config) { c.ClusterEnabled, c.ClusterConfigFile = true, "absent.conf" },
+		"cluster master":    node("master -", " 0-16383", "slave "+me),
+		"cluster replica":   node("slave "+peer, "", "master -"),
+		"replica":           func(c *config.Config) { c.ReplicaOf = config.Endpoint{Host: "127.0.0.1", Port: 1} },
+		"gated master":      func(c *config.Config) { c.StartupGate = config.GateYes },
+		"appendonly no":     func(c *config.Config) { c.AppendOnly = false },
+	} {
+		cfg := config.New()
+		cfg.Dir, cfg.AppendOnly, cfg.Bind = dir, true, []string{"127.0.0.1"}
+		configure(cfg)
+		err := CheckStart(cfg)
+		if exits := strings.HasPrefix(name, "lone"); exits != (err != nil) || exits && !strings.Contains(err.Error(), "vedette-data.stale") {
+			t.Errorf("%s: CheckStart = %v", name, err)
+		}
 	}
 }

@@ -112,8 +112,8 @@ func readMarker(file string) (m marker, ok bool) {
 }
 
 // manifestName returns the path of the AOF manifest, relative to the data directory.
-func (s *Notes) manifestName() string {
-	return filepath.Join(s.cfg.AppendDirname, s.cfg.AppendFilename+".manifest")
+func manifestName(c *config.Config) string {
+	return filepath.Join(c.AppendDirname, c.AppendFilename+".manifest")
 }
 
 // fileExists reports whether the data directory contains the named file.
@@ -129,7 +129,7 @@ func (s *Notes) NoFile() {
 	if !c.ReplicaOf.IsZero() {
 		return // a replica gets everything from its master
 	}
-	manifest := s.manifestName()
+	manifest := manifestName(c)
 	aofMarker, known := readMarker(filepath.Join(c.Dir, aofMarkerName))
 	rdbMarker, _ := readMarker(filepath.Join(c.Dir, rdbMarkerName))
 	switch {
@@ -212,7 +212,7 @@ func (s *Notes) Appended(complete, wasComplete, shuttingDown bool) {
 	case s.File != "":
 		return
 	}
-	now := marker{0, s.loop.TurnWall / 1000, s.manifestName()}
+	now := marker{0, s.loop.TurnWall / 1000, manifestName(s.cfg)}
 	switch {
 	case complete && s.cfg.AppendOnly:
 		now.keys = s.countKeys()

@@ -4,9 +4,11 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"syscall"
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/platform/durable"
+	"github.com/vedette-ha/vedette/server/config"
 )
 
 // staleMarkerName is the marker file that identifies an RDB file that lacks writes of the AOF. Without save
@@ -25,19 +27,20 @@ type rdbAge struct {
 // CountChanges enables the detection of a stale RDB file. changes returns the number of unsaved changes.
 func (s *Notes) CountChanges(changes func() int) { s.age.changes = changes }
 
-// rdbIdentity returns the RDB file's size, modification time and name as a line, or "" if there is no file.
-func (s *Notes) rdbIdentity() string {
-	info, err := os.Stat(s.cfg.RDBPath())
+// rdbIdentity returns the RDB file's size, modification time, inode and name as a line, or "" if there is no file.
+// The inode distinguishes a copy whose time was preserved.
+func rdbIdentity(c *config.Config) string {
+	info, err := os.Stat(c.RDBPath())
 	if err != nil {
 		return ""
 	}
-	return fmt.Sprintf("%d %d %s\n", info.Size(), info.ModTime().UnixNano(), s.cfg.DBFilename)
+	return fmt.Sprintf("%d %d %d %s\n", info.Size(), info.ModTime().UnixNano(), info.Sys().(*syscall.Stat_t).Ino, c.DBFilename)
 }
 
 // noticeRDB is called when the RDB file may be new.
 func (s *Notes) noticeRDB() {
 	if a := s.age; a.changes != nil && s.cfg.AppendOnly {
-		if identity := s.rdbIdentity(); identity != a.identity {
+		if identity := rdbIdentity(s.cfg); identity != a.identity {
 			a.identity, a.baseline, a.recorded = identity, a.changes(), false
 		}
 	}
@@ -60,17 +63,32 @@ func (s *Notes) recordStaleRDB() {
 // prove that the AOF was newer. If the server can resync, the file is renamed. Otherwise it may be the last copy of
 // the data, and the result is an error that leaves the decision to the operator.
 func (s *Notes) RejectStaleRDB(canResync bool) error {
-	markerPath := filepath.Join(s.cfg.Dir, staleMarkerName)
-	stale, _ := os.ReadFile(markerPath)
-	m, _ := readMarker(filepath.Join(s.cfg.Dir, aofMarkerName))
-	if m.keys == 0 || len(stale) == 0 || string(stale) != s.rdbIdentity() {
-		return nil
-	}
-	reason := fmt.Sprintf("%s is missing, and %s lacks writes that the AOF had", s.manifestName(), s.cfg.DBFilename)
 	if !canResync {
-		return fmt.Errorf("%s. Restore the AOF, or delete %s to load the older data", reason, markerPath)
+		return CheckRDB(s.cfg)
+	}
+	reason := staleReason(s.cfg)
+	if reason == "" {
+		return nil
 	}
 	kept := s.cfg.RDBPath() + ".replaced-" + time.Now().UTC().Format("20060102-150405")
 	s.log.Warn().Msgf("%s: renaming it to %s, and starting empty", reason, kept)
 	return os.Rename(s.cfg.RDBPath(), kept)
+}
+
+// CheckRDB returns the error with which a server that finds no AOF and cannot resync would exit, or nil.
+func CheckRDB(c *config.Config) error {
+	if reason := staleReason(c); reason != "" {
+		return fmt.Errorf("%s. Restore the AOF, or delete %s to load the older data", reason, filepath.Join(c.Dir, staleMarkerName))
+	}
+	return nil
+}
+
+// staleReason returns why the RDB file cannot replace the missing AOF, or "" if it can.
+func staleReason(c *config.Config) string {
+	stale, _ := os.ReadFile(filepath.Join(c.Dir, staleMarkerName))
+	m, _ := readMarker(filepath.Join(c.Dir, aofMarkerName))
+	if m.keys == 0 || len(stale) == 0 || string(stale) != rdbIdentity(c) {
+		return ""
+	}
+	return fmt.Sprintf("%s is missing, and %s lacks writes that the AOF had", manifestName(c), c.DBFilename)
 }

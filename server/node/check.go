@@ -37,12 +37,31 @@ func CheckStart(c *config.Config) error {
 // CheckFile validates the contents of a nodes.conf. On error it also returns the line number, or 0 if
 // no single line is at fault.
 func CheckFile(text []byte) (line int, err error) {
-	opt := cluster.Options{NewID: newID, Offset: func() int64 { return 0 },
-		Silence: func() time.Duration { return 0 }}
-	if _, err = cluster.Load(toUTF8(text), cluster.Config{}, opt, time.Now()); err != nil {
+	if _, err = parseFile(text); err != nil {
 		_, _ = fmt.Sscanf(err.Error(), "line %d:", &line)
 	}
 	return line, err
+}
+
+// CanResync reports whether nodes.conf would start a node as a replica, or as a master behind the startup gate.
+func CanResync(c *config.Config) bool {
+	if !c.ClusterEnabled {
+		return false
+	}
+	text, _ := fscheck.ReadStart(nodesPath(c), conf.MaxFileBytes)
+	state, err := parseFile(text)
+	if err != nil {
+		return false
+	}
+	me := state.Myself()
+	return me.Master != nil && me.Master.IP != "" || c.StartupGate != config.GateNo && me.SlotCount() > 0 && len(state.Replicas(me)) > 0
+}
+
+// parseFile parses a nodes.conf for inspection.
+func parseFile(text []byte) (*cluster.State, error) {
+	opt := cluster.Options{NewID: newID, Offset: func() int64 { return 0 },
+		Silence: func() time.Duration { return 0 }}
+	return cluster.Load(toUTF8(text), cluster.Config{}, opt, time.Now())
 }
 
 // toUTF8 normalizes the encoding of a nodes.conf, which may have been saved by a Windows editor.

@@ -36,12 +36,18 @@ type marker struct {
 	stopLine  string
 }
 
+// StartsMonitored reports whether a server that starts with c expects sentinels to confirm its role.
+func StartsMonitored(c *config.Config) bool {
+	_, err := os.ReadFile(c.RDBPath() + markerSuffix)
+	return err == nil || !c.ClusterEnabled && c.StartupGate == config.GateYes
+}
+
 // ReadMarker reads the marker file, which records that sentinels monitored this server. It is called
 // before the dataset is loaded.
 func (g *Gate) ReadMarker() {
 	text, err := os.ReadFile(g.cfg.RDBPath() + markerSuffix)
 	_, g.marker.stopLine, _ = strings.Cut(string(text), "\n")
-	g.marker.found = err == nil || !g.cfg.ClusterEnabled && g.cfg.StartupGate == config.GateYes
+	g.marker.found = StartsMonitored(g.cfg)
 	if g.marker.lastStop = lineage.StopUnknown; err == nil {
 		// Assume a crash, unless Resume finds the record of a graceful shutdown.
 		g.marker.lastStop = lineage.StopCrashed

@@ -10,6 +10,8 @@ import (
 	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/internal/platform/fscheck"
 	"github.com/vedette-ha/vedette/server/config"
+	"github.com/vedette-ha/vedette/server/internal/gate"
+	"github.com/vedette-ha/vedette/server/missing"
 	"github.com/vedette-ha/vedette/server/node"
 	"github.com/vedette-ha/vedette/server/persist/inspect"
 )
@@ -42,6 +44,11 @@ func checkDataFiles(cfg *config.Config) error {
 	}
 	if err != nil || !cfg.AppendOnly {
 		return err
+	}
+	if paths[0] == cfg.RDBPath() && cfg.ReplicaOf.IsZero() && !gate.StartsMonitored(cfg) && !node.CanResync(cfg) {
+		if err := missing.CheckRDB(cfg); err != nil {
+			return err
+		}
 	}
 	dir := filepath.Join(cfg.Dir, cfg.AppendDirname)
 	if last := paths[len(paths)-1]; filepath.Dir(last) == dir { // the server appends to it
