@@ -94,7 +94,7 @@ func (s *Server) loadAtStart(ready func()) {
 	case reopen != nil:
 		s.loadAOF(parts, reopen, ready)
 	default:
-		if err := s.missing.RejectStaleRDB(!s.cfg.ReplicaOf.IsZero() || s.gate.WillClose()); err != nil {
+		if err := s.missing.RejectStaleRDB(!s.cfg.ReplicaOf.IsZero() || s.gate.WillClose() && s.cfg.StartupGate != config.GateNo); err != nil {
 			s.failAtStart(err)
 			return
 		}

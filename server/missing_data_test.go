@@ -88,7 +88,7 @@ func TestNothingIsMissingAfterASynchronization(t *testing.T) {
 
 // Without its AOF, a server loads the RDB file, unless that very file is known to lack writes.
 func TestRDBFileAfterTheLossOfTheAOF(t *testing.T) {
-	for _, name := range []string{"current", "backup", "copy with its time", "accepted", "stale", "stale replica"} {
+	for _, name := range []string{"current", "backup", "copy with its time", "accepted", "stale", "stale without a gate", "stale replica"} {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
 			rdb, inDir := filepath.Join(dir, "dump.rdb"), func(c *config.Config) { c.Dir, c.AppendOnly = dir, true }
@@ -111,10 +111,14 @@ func TestRDBFileAfterTheLossOfTheAOF(t *testing.T) {
 				mustSucceed(t, errors.Join(os.Rename(rdb, rdb+".old"), os.WriteFile(rdb, data, 0o600), os.Chtimes(rdb, time.Time{}, stat.ModTime())))
 			case "accepted":
 				mustSucceed(t, os.Remove(filepath.Join(dir, "vedette-data.stale")))
-			case "stale":
+			case "stale", "stale without a gate":
 				wantStaleRDBPredicted(t, dir)
 				cfg := config.New()
 				cfg.Dir, cfg.Port, cfg.AppendOnly = dir, 0, true
+				if name != "stale" { // nothing would keep this master from serving an empty dataset
+					cfg.StartupGate = config.GateNo
+					mustSucceed(t, os.WriteFile(rdb+".monitored", nil, 0o600))
+				}
 				s, err := New(Options{Config: cfg, Log: zerolog.Nop(), Listeners: []net.Listener{}})
 				mustSucceed(t, err)
 				if err := s.Run(t.Context()); !errors.Is(err, errFatalLoad) {

@@ -45,7 +45,8 @@ func checkDataFiles(cfg *config.Config) error {
 	if err != nil || !cfg.AppendOnly {
 		return err
 	}
-	if paths[0] == cfg.RDBPath() && cfg.ReplicaOf.IsZero() && !gate.StartsMonitored(cfg) && !node.CanResync(cfg) {
+	gated := gate.StartsMonitored(cfg) && cfg.StartupGate != config.GateNo
+	if paths[0] == cfg.RDBPath() && cfg.ReplicaOf.IsZero() && !gated && !node.CanResync(cfg) {
 		if err := missing.CheckRDB(cfg); err != nil {
 			return err
 		}
