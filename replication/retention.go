@@ -38,6 +38,7 @@ type retention struct {
 
 	enabled   bool
 	slots     []slot
+	shared    bool       // the last announcement in the stream listed slots
 	spool     *spool.Log // ends where the backlog starts; nil if nothing is retained
 	maxMemory int64      // limits the spool while the disk is behind; otherwise 0
 }
@@ -179,9 +180,9 @@ func (s *Stream) retainFor(c Copy) {
 func (s *Stream) setRetaining(on bool) {
 	t := &s.retention
 	was := t.enabled
-	if t.enabled = on && t.space != nil; !t.enabled {
+	if t.enabled = on && t.space != nil; was && !t.enabled {
 		t.slots = nil
-	} else if !was && s.id2 != "" {
+	} else if !was && t.enabled && s.id2 != "" {
 		s.retainFor(Copy{Addr: unknownConsumers})
 	}
 }

@@ -71,6 +71,9 @@ func (n *Node) announceConfirmed(now time.Time) {
 			r.toldConfirmed = confirmed
 		}
 	}
+	if slots := n.stream.retention.announcement(); slots != "" {
+		n.control.append(n.stream, string(resp.AppendCommandString(nil, "REPLCONF", "GETACK", slots)))
+	}
 }
 
 // AckRequested handles the argument of a REPLCONF GETACK from this server's master.
@@ -79,6 +82,8 @@ func (n *Node) AckRequested(arg []byte, now time.Time) {
 	text, announces := strings.CutPrefix(string(arg), confirmedPrefix)
 	if confirmed, err := strconv.ParseInt(text, 10, 64); announces && err == nil && n.noLoss.enabled {
 		n.stream.keepFrom(Offset(confirmed))
+	} else if slots, ok := strings.CutPrefix(text, retainPrefix); ok && n.noLoss.enabled {
+		n.stream.retention.adopt(slots, n.stream.oldest())
 	} else if resp.Is(arg, "LEASE") {
 		n.Promise(now)
 	}

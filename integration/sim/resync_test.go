@@ -80,3 +80,33 @@ func TestRestartOfAllServersNeedsNoFullSync(t *testing.T) {
 		})
 	}
 }
+
+// The master's successor has retained the stream too.
+func TestAbsenceAcrossAFailover(t *testing.T) {
+	for _, fault := range []string{"shutdown n1", "crash n1"} {
+		t.Run(fault, func(t *testing.T) {
+			withoutFullSync(t, 1, func(c *cluster, a *application) {
+				write := func(times int) {
+					for i := range times {
+						c.command(c.currentMaster(), "SET", fmt.Sprint("k", i), strings.Repeat("v", 300<<10))
+						time.Sleep(200 * time.Millisecond)
+					}
+				}
+				c.inject("shutdown n3")
+				write(25)
+				c.inject(fault)
+				time.Sleep(2 * time.Second)
+				c.inject("start n1")
+				c.inject("start n3")
+				c.awaitInSync(3)
+				time.Sleep(time.Minute)
+				write(2)
+				for _, n := range c.nodes {
+					if left := c.infoField(n, "replication", "vedette_retained_bytes"); left != "0" {
+						t.Errorf("%s retains %s bytes", n.addr(), left)
+					}
+				}
+			})
+		})
+	}
+}
