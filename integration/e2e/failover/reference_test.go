@@ -27,7 +27,7 @@ func TestLoopbackIsTheReferenceDeployment(t *testing.T) {
 	}
 	d := admin.Open(set.Admin)
 	defer d.Close()
-	for name, want := range map[string]string{"appendfsync": "always", "repl-diskless-sync-delay": "5"} {
+	for name, want := range map[string]string{"appendfsync": "always", "repl-diskless-sync-delay": "0"} {
 		if v, err := d.Data(ctx, set.Addr(0), "CONFIG", "GET", name); err != nil || v.Array[1].Text() != want {
 			t.Errorf("%s: %v, %v", name, v, err)
 		}
