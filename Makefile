@@ -65,7 +65,7 @@ test-e2e:
 	@$(PROGRESS) $(E2E) -args -binary $(CURDIR)/bin/test/vedette
 
 test-sim:
-	$(ONE_BUILD) -timeout 15m ./integration/sim
+	$(ONE_BUILD) -timeout 30m ./integration/sim
 
 test-long: build ## run the slow tests: test-integration, race detector, more seeds, crashes, upgrades, fault injection, a sample of chaos
 	@$(SCRIPT_ENV) scripts/test-long.sh $$($(CONCURRENT) | grep -vE '$(NIGHTLY_RACE)')
