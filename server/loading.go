@@ -35,6 +35,7 @@ func (h loadHost) Settings() loader.Settings {
 		SkipChecksum: !s.cfg.RDBChecksum || s.debug.skipChecksums,
 		Backlog:      min(s.cfg.ReplBacklogSize, maxLoadedBacklog),
 		Truncated:    s.cfg.AOFLoadTruncated,
+		Replica:      !s.cfg.ReplicaOf.IsZero(),
 		KeyDelay:     snapshot.KeyDelay(s.cfg.KeyLoadDelay),
 	}
 }

@@ -98,6 +98,9 @@ func (d *decoder) decodePart(ctx context.Context, p *Part, size int64, done *ato
 	d.send(ctx)
 	d.cur.replay.part, d.cur.replay.startsFile = p, true
 	in := aof.NewReader(f, p.Path, from)
+	if d.settings.Replica && d.settings.Truncated && p.Last {
+		in.ForReplica()
+	}
 	pause := pacer{delay: d.settings.KeyDelay}
 	mark := 0 // number of commands before the open transaction
 	for {

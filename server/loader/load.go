@@ -41,6 +41,7 @@ type Settings struct {
 	Now          int64         // Unix ms; keys that expired earlier are skipped
 	SkipChecksum bool          // do not verify RDB checksums
 	Truncated    bool          // tolerate a truncated command at the end of the last file
+	Replica      bool          // the server follows a master after the load
 	KeyDelay     time.Duration // artificial delay per key, for tests
 	Backlog      int64         // the most bytes to return in Result.Backlog
 	Served       bool          // clients are served during the load, so avoid slow page faults

@@ -75,6 +75,10 @@ func (c Command) StartsBatch() bool {
 // Integrity describes the last entry that Next returned.
 func (r *Reader) Integrity() Integrity { return r.integrity }
 
+// ForReplica makes r report a final batch that lacks its end as torn, even if an edit could explain it. The master
+// sends its commands again, whereas keeping them would lead to a full sync, which discards them too.
+func (r *Reader) ForReplica() { r.replica = true }
+
 // checkEntry determines the integrity of e, the next n bytes. If e is a header, it verifies the whole batch.
 func (r *Reader) checkEntry(e *Command, n int) error {
 	if r.integrity == Verified && e.Offset < r.batchEnd {
@@ -111,7 +115,7 @@ func (r *Reader) checkEntry(e *Command, n int) error {
 //
 // A torn batch was never acknowledged, and is dropped. But an operator may have removed a command, and Redis or
 // an older version may have truncated the batch and appended acknowledged writes. In doubt the commands are kept,
-// which costs a full sync.
+// which costs a full sync, unless none of them is complete or the master will send them again.
 func (r *Reader) invalidBatch(data []byte, length int) error {
 	s := r.survey(data, length)
 	complete := s.parsed == length
@@ -127,7 +131,9 @@ func (r *Reader) invalidBatch(data []byte, length int) error {
 	case s.malformed && bytes.Contains(data[s.parsed:], []byte(batchPrefix)):
 		return nil // it is not the final batch, and the parser reports the damage
 	case len(data) < length:
-		if s.parsed == len(data) || s.writeAfterSelect || s.hasWrite && data[len(data)-1] == '\n' {
+		wellFormed := s.parsed == len(data) && !s.inTransaction
+		mayBeEdited := wellFormed || s.writeAfterSelect || s.hasWrite && data[len(data)-1] == '\n'
+		if wellFormed && s.endsWithAnnotation || mayBeEdited && !r.replica {
 			return nil
 		}
 	case s.writeAfterSelect && !complete && !s.malformed:
@@ -147,7 +153,8 @@ type batchSurvey struct {
 	parsed             int  // their length in bytes
 	malformed          bool // a syntax error follows them
 	superseded         bool // a later write begins within the batch's declared length
-	hasWrite           bool
+	hasWrite           bool // outside a transaction, or in a complete one
+	inTransaction      bool
 	writeAfterSelect   bool // every server appends a SELECT before its first write
 	endsWithAnnotation bool
 }
@@ -163,8 +170,10 @@ func (r *Reader) survey(data []byte, length int) (s batchSurvey) {
 		case c.Args == nil:
 		case bytes.EqualFold(c.Args[0], []byte("SELECT")):
 			selected = true
-		default:
-			s.hasWrite, s.writeAfterSelect = true, selected
+		case bytes.EqualFold(c.Args[0], []byte("MULTI")):
+			s.inTransaction = true
+		case !s.inTransaction || bytes.EqualFold(c.Args[0], []byte("EXEC")):
+			s.hasWrite, s.writeAfterSelect, s.inTransaction = true, selected, false
 		}
 		s.parsed, s.endsWithAnnotation = s.parsed+n, c.Args == nil
 	}

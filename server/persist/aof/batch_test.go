@@ -33,8 +33,11 @@ type replayed struct {
 	corrupt bool
 }
 
-func replayBatches(file string) (out replayed) {
+func replayBatches(file string, options ...func(*Reader)) (out replayed) {
 	in, at := NewReader(iotest.OneByteReader(strings.NewReader(file)), "f", 0), StreamPos{Offset: -1}
+	for _, apply := range options {
+		apply(in)
+	}
 	for {
 		c, err := in.Next()
 		out.offset, out.kept = at.Offset, len(file)
@@ -93,6 +96,27 @@ func TestBatches(t *testing.T) {
 		}
 		if got != tt.want || got == "a 1" && r.kept != len(one) {
 			t.Errorf("%s: %s with %d bytes, want %s", name, got, r.kept, tt.want)
+		}
+	}
+}
+
+func TestTearAtAnyByteKeepsThePosition(t *testing.T) {
+	one := withBatch("", 1, encoded("SET", "a", "1"))
+	open := encoded("MULTI") + encoded("SET", "b", "1")
+	two := withBatch(one, 2, encoded("SELECT", "1"), open, encoded("EXEC"), encoded("SET", "c", "1"))
+	want := replayed{keys: "a", values: "1", offset: 1, kept: len(one)}
+	for end := len(one); end < len(two); end++ {
+		if got := replayBatches(two[:end], (*Reader).ForReplica); got != want {
+			t.Errorf("replica, %q: %+v", two[len(one):end], got)
+		}
+		got := replayBatches(two[:end])
+		switch {
+		case strings.Contains(two[:end], encoded("EXEC")):
+			if !strings.HasPrefix(got.keys, "ab") {
+				t.Errorf("master, %q: a write that Redis could have appended is lost: %+v", two[len(one):end], got)
+			}
+		case end > strings.Index(two, open) && got != want:
+			t.Errorf("master, %q: %+v", two[len(one):end], got)
 		}
 	}
 }

@@ -55,6 +55,7 @@ type Reader struct {
 
 	integrity Integrity // of the last entry
 	batchEnd  int64     // offset at which the last batch ends according to its header
+	replica   bool
 }
 
 // readAhead is the read buffer size in bytes.
