@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -96,12 +97,16 @@ func (f *fixture) start() (stop func()) {
 	return stop
 }
 
-// checkpoint writes until the archive can restore a time after the call, and returns that time.
+// checkpoint writes until the archive can restore a time after the call, and returns that time. It also
+// waits for the master's offset, because records are dated on receipt, and a resumed stream begins with old ones.
 func (f *fixture) checkpoint() time.Time {
 	f.t.Helper()
+	offset := must(strconv.ParseInt(info.Map(f.do(f.set.Master(), "INFO", "replication").Text())["master_repl_offset"], 10, 64))
 	for began := time.Now(); time.Since(began) < hang.Timeout; time.Sleep(50 * time.Millisecond) {
 		f.do(f.set.Master(), "INCR", "checkpoints")
-		if ranges := f.index().Ranges(); len(ranges) > 0 && ranges[len(ranges)-1].To.After(began.Add(100*time.Millisecond)) {
+		x := f.index()
+		caughtUp := slices.ContainsFunc(x.Tips(), func(s *catalog.Segment) bool { return s.End >= offset })
+		if ranges := x.Ranges(); caughtUp && len(ranges) > 0 && ranges[len(ranges)-1].To.After(began.Add(100*time.Millisecond)) {
 			return ranges[len(ranges)-1].To
 		}
 	}
