@@ -15,7 +15,9 @@ func (p *Snapshot) Progress() waits.Sample {
 		m := &p.Masters[i]
 		s[m.Addr] = m.Progress
 		for j := range m.Replicas {
-			s[m.Replicas[j].Addr] = m.Replicas[j].Progress
+			r := &m.Replicas[j]
+			s[r.Addr] = r.Progress
+			s.AddLag(r.Addr, r.Offset, m.Offset)
 		}
 	}
 	return s
@@ -24,11 +26,16 @@ func (p *Snapshot) Progress() waits.Sample {
 // Sampler returns a function that asks the given data servers for their progress.
 func (d *Deployment) Sampler(ctx context.Context, addrs ...string) func() waits.Sample {
 	return func() waits.Sample {
-		s := waits.Sample{}
+		s, servers, highest := waits.Sample{}, map[string]*info.Server{}, map[string]int64{}
 		for _, addr := range addrs {
 			if v, err := d.Data(ctx, addr, "INFO"); err == nil {
-				s[addr] = new(info.ParseServer(v.Text(), time.Time{})).Progress()
+				server := new(info.ParseServer(v.Text(), time.Time{}))
+				servers[addr], highest[server.ReplID] = server, max(highest[server.ReplID], server.MasterOffset)
 			}
+		}
+		for addr, server := range servers {
+			s[addr] = server.Progress()
+			s.AddLag(addr, server.MasterOffset, highest[server.ReplID])
 		}
 		return s
 	}

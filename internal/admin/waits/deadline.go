@@ -12,6 +12,20 @@ import (
 // Sample is the progress of data servers, by address.
 type Sample map[string]info.Progress
 
+// phaseCatchUp is the replay of missed writes. Its Done and Total are the offsets of a replica and its master.
+const phaseCatchUp info.Phase = "catching up"
+
+// catchUpStep is by how many bytes a replica must undercut its lowest lag to make progress. One that cannot
+// keep up with its master makes none.
+const catchUpStep = 1 << 20
+
+// AddLag records the offsets of a replica that is neither loading nor syncing.
+func (s Sample) AddLag(addr string, offset, masterOffset int64) {
+	if s[addr].Phase == "" && offset > 0 && masterOffset-offset > catchUpStep {
+		s[addr] = info.Progress{Phase: phaseCatchUp, Done: offset, Total: masterOffset}
+	}
+}
+
 // maxPasses is how many loads and transfers of one server count as progress: a start, a full sync and one
 // retry. It bounds the wait for a server in a crash loop or a sync loop.
 const maxPasses = 5
@@ -30,6 +44,13 @@ func (t *ProgressTracker) Advanced(s Sample) (advanced bool) {
 	for addr, p := range s {
 		last := t.last[addr]
 		if p.Done == 0 || p == last {
+			continue
+		}
+		if p.Phase == phaseCatchUp {
+			gained := last.Phase == phaseCatchUp && p.Total-p.Done <= last.Total-last.Done-catchUpStep
+			if gained || last.Phase != phaseCatchUp {
+				t.last[addr], advanced = p, advanced || gained && t.passes[addr] <= maxPasses
+			}
 			continue
 		}
 		if p.Phase != last.Phase || p.Done <= last.Done {

@@ -36,3 +36,27 @@ func TestDeadline(t *testing.T) {
 		})
 	}
 }
+
+func TestOnlyAShrinkingLagIsProgress(t *testing.T) {
+	for name, tc := range map[string]struct {
+		lags []int64 // in MB
+		want int
+	}{
+		"catching up":    {[]int64{90, 60, 30}, 2},
+		"keeping pace":   {[]int64{90, 90, 90}, 0},
+		"falling behind": {[]int64{30, 60, 90}, 0},
+		"oscillating":    {[]int64{60, 30, 60, 30, 60, 30}, 1},
+	} {
+		var tracker ProgressTracker
+		got := 0
+		for i, lag := range tc.lags {
+			s, master := Sample{}, int64(i+1)*100<<20
+			if s.AddLag("a", master-lag<<20, master); tracker.Advanced(s) {
+				got++
+			}
+		}
+		if got != tc.want {
+			t.Errorf("%s: progress in %d samples, want %d", name, got, tc.want)
+		}
+	}
+}
