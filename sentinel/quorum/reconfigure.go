@@ -114,12 +114,14 @@ func (r *reconfigurer) catchUp(ctx context.Context, server, addr string, index u
 // member.
 func (r *reconfigurer) evictMember(node *raftnode.Node, server string) error {
 	addr, id := r.peers.AddrOf(server), peers.MyIDOf(server)
+	replaced := r.peers.Replaced(server)
+	if replaced { // logged first, because a removal can time out and still commit
+		r.log.Warn().Str("peer", id).Msg("a sentinel restarted with an empty Raft store: it rejoins as a new member")
+	}
 	if err := node.Remove(server, joinTimeout+r.raft.slack()); err != nil {
 		return err
 	}
-	if r.peers.Replaced(server) {
-		r.log.Warn().Str("peer", id).Msg("a sentinel restarted with an empty Raft store: it rejoins as a new member")
-	} else {
+	if !replaced {
 		r.log.Warn().Str("peer", id).Str("addr", addr).Msg("removed an unresponsive sentinel from the Raft configuration")
 	}
 	return nil

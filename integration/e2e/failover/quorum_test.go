@@ -94,13 +94,14 @@ func checkRejoinAfterStoreLoss(t *testing.T, s *harness.Set) {
 	if after, err := harness.Query(p, "SENTINEL", "MYID"); err != nil || after.Text != before.Text {
 		t.Errorf("MYID was %s, and is %s (%v)", before.Text, after.Text, err)
 	}
-	logged := false
-	for _, o := range s.Sentinels {
-		logged = logged || strings.Contains(o.Out.String(), "restarted with an empty Raft store")
-	}
-	if !logged {
-		t.Error("no sentinel logged the loss of the Raft store")
-	}
+	harness.Eventually(t, func() error {
+		for _, o := range s.Sentinels {
+			if strings.Contains(o.Out.String(), "restarted with an empty Raft store") {
+				return nil
+			}
+		}
+		return fmt.Errorf("no sentinel has logged that %s lost its Raft store", p.Name)
+	})
 }
 
 // checkFailoverLeaderCrash kills the master, then kills the failover leader right after its election.
