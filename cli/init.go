@@ -69,8 +69,8 @@ application host. Install the bundles with vedette install.
     vedette init 10.0.0.1 10.0.0.2 10.0.0.3
     vedette init db1.example.com@eu-1a db2.example.com@eu-1b db3.example.com@eu-1c
 
-A witness runs only a sentinel. With two data hosts and a witness, no-loss mode blocks writes
-while either data host is down:
+A witness runs only a sentinel. With two data hosts and a witness, either data host continues
+alone while the other is down, and new writes then have only one copy:
 
     vedette init 10.0.0.1 10.0.0.2 --witness 10.0.0.3
 
@@ -260,23 +260,6 @@ func createDeployment(c *cli.Context, std Streams, hosts []bundle.Host) error {
 		fmt.Sprintf("Dashboard:     https://%s/ (user admin, password in %s)", bundle.Addr(hosts[0].Name, spec.Ports.Dashboard), d.File(string(reference.Dashboard)))})
 }
 
-// printWitnessNote says what no-loss mode means for a deployment with only two data hosts.
-func printWitnessNote(std Streams, s *bundle.Spec) {
-	hosts := s.DataHosts()
-	if len(hosts) > 2 || !s.Reference(s.Revision, nil).BlocksWithoutReplica() {
-		return
-	}
-	prefer := func(what string) string {
-		return fmt.Sprintf("  vedette cli -e -h %s -p %d sentinel set %s no-loss-prefer %s", s.Hosts[slices.IndexFunc(s.Hosts, isWitness)].Name, s.Ports.Sentinel, s.Master, what)
-	}
-	_ = printLines(std.Out, []string{"", // fails only if the output is closed
-		fmt.Sprintf("No-loss mode needs both data hosts. Writes stop while %s or %s is down or restarting,", hosts[0].Name, hosts[1].Name),
-		"even after a failover, until it is back or replaced. To let one continue alone, at the risk of losing acknowledged writes:",
-		prefer("availability"), "To restore the guarantee:", prefer("safety")})
-}
-
-func isWitness(h bundle.Host) bool { return h.Witness }
-
 // saveDeployment saves d if its bundles have valid configurations.
 func saveDeployment(d *bundle.Directory, renew bool) error {
 	if err := d.Spec.Validate(); err != nil {
@@ -323,6 +306,7 @@ func installLine(host, path string) string {
 
 func changeDeployment(c *cli.Context, std Streams, d *bundle.Directory, mode string, hosts []bundle.Host) error {
 	known := d.Spec.Addrs(d.Spec.Ports.Sentinel)
+	hadTwoDataHosts := len(d.Spec.DataHosts()) == 2
 	affected, err := editSpec(c, &d.Spec, mode, hosts)
 	if err == nil {
 		err = d.Spec.Validate()
@@ -357,6 +341,9 @@ func changeDeployment(c *cli.Context, std Streams, d *bundle.Directory, mode str
 		printWitnessNote(std, &d.Spec)
 	}
 	printInstallSteps(std, d, affected)
+	if hadTwoDataHosts && len(d.Spec.DataHosts()) > 2 && d.Spec.Reference(d.Spec.Revision, nil).Preference() == "safety" {
+		printLinef(std.Out, "\nThen require two copies of every write:\n%s", preferCommand(&d.Spec, "safety"))
+	}
 	if mode == "renew" {
 		printBackupStep(std, d, "Renew the certificate of the backup host:")
 		return printApplicationStep(std, d, "Renew the certificate of each application host:")

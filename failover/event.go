@@ -203,6 +203,8 @@ type (
 		PreInherit bool
 		// PreDetection is set if a Raft member runs an older version without fast-detection.
 		PreDetection bool
+		// PreConsistency is the address of a Raft member that may not support no-loss-prefer consistency, or "".
+		PreConsistency string
 		// Outdated is the address of a member that does not support no-loss mode or has not responded
 		// yet, if any.
 		Outdated string

@@ -238,7 +238,7 @@ func (m *Machine) noLossFacts(w *watch) *topology.Copies {
 		return nil
 	}
 	c := &topology.Copies{State: state, Need: w.Settings().Copies(), Prefer: w.Settings().PreferAvailability,
-		NeverLed: w.noLoss.HighestTerm() == 0, Led: w.Agreed.NoLossActive(), OtherZone: w.Settings().OtherZone}
+		NeverLed: w.noLoss.HighestTerm() == 0, Led: w.Agreed.NoLossActive(), OtherZone: w.Settings().OtherZone, Consistency: w.Settings().PreferConsistency}
 	if w.Agreed.Safety != nil {
 		c.Have = len(w.Agreed.Safety.Set)
 	}

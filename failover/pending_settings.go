@@ -142,15 +142,18 @@ func (m *Machine) pendingBlocker(w *watch, a *pendingSettings) string {
 	switch {
 	case m.quorum.Outdated != "":
 		return "the sentinel at " + m.quorum.Outdated + " does not support no-loss mode, or has not responded yet. Upgrade all sentinels"
+	case s.PreferConsistency && m.quorum.PreConsistency != "":
+		return "the sentinel at " + m.quorum.PreConsistency + " does not support no-loss-prefer consistency, or has not responded yet. Upgrade all sentinels"
 	case begins && w.ForeignSupervised(w.Master) && w.noLoss.HighestTerm() > 0:
 		return "the master is supervised by another sentinel cluster. SENTINEL SET " + w.Name + " no-loss yes takes it over and keeps its data"
 	case begins:
 		return m.NoLossObjection(w.Name, &s)
 	}
-	if reason := m.StopsWrites(w.Name, &s); reason != "" {
+	reason := m.StopsWrites(w.Name, &s)
+	if reason != "" && !s.PreferConsistency {
 		return "all writes would stop: " + reason
 	}
-	return ""
+	return reason
 }
 
 // text formats the pending no-loss directives. Other edits are omitted, because they are in effect

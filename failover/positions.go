@@ -41,6 +41,10 @@ func (m *Machine) sample(w *watch, info *Info) {
 	if info.Written < 0 && p.Keys == l.Keys && p.Written-l.Written < redisNoise {
 		p.Written = l.Written
 	}
+	if w.Settings().PreferConsistency {
+		// No replica's ACK limits what a lone master must have after a restart, so its own fsync does.
+		p.Settled = min(p.Settled, d.Offset-info.NoLoss.Unsynced)
+	}
 	// Check info.Written too, because the cached key count may predate the master's last write.
 	p.Empty = w.DataOf(w.Master).Empty && info.Written <= 0
 	for _, n := range w.Servers {

@@ -83,6 +83,7 @@ func (m *Machine) act(w *watch) {
 // maintain keeps the current master able to serve. These steps do nothing between a claim and its switch.
 // Terms and epochs fence them, so they need no clock.
 func (m *Machine) maintain(w *watch) {
+	w.noLoss.TrackLoneRequest()
 	// A master that failed during a stall, or that is isolated, may ask to remove the replicas that its
 	// successor needs from the in-sync set.
 	if w.RepliedSinceStall(w.Master) && !w.MayBeIsolated() {

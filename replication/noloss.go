@@ -110,8 +110,8 @@ type backoff struct {
 }
 
 const (
-	minBackoff = time.Second
-	maxBackoff = time.Minute
+	// minBackoff and maxBackoff bound a backoff's delay, in multiples of ackTimeout.
+	minBackoff, maxBackoff = 2, 120
 	// maxMembers is the maximum size of the in-sync set.
 	maxMembers = 16
 	// maxJoinLag is the maximum lag, in bytes, at which a replica may start joining the in-sync set.
@@ -318,14 +318,22 @@ func (n *Node) appendNoLossInfo(b []byte, now time.Time) []byte {
 		return b
 	}
 	line("noloss_version", strconv.FormatUint(k.version, 10))
-	var set []Copy
+	var set, joining []Copy
 	for _, m := range k.members {
 		if m.committed {
 			set = append(set, m.Copy)
+		} else {
+			joining = append(joining, m.Copy)
 		}
 	}
 	line("noloss_set", joinCopies(set))
+	if joining != nil {
+		line("noloss_joining", joinCopies(joining))
+	}
 	line("noloss_min_copies", strconv.Itoa(k.minReplicas+1))
+	if k.minReplicas == 0 && n.conf.Durable {
+		line("noloss_unsynced", strconv.FormatInt(int64(n.stream.Offset()-n.durableOffset()), 10))
+	}
 	if slow := n.slowReplicas(now); slow != nil {
 		line("noloss_slow", joinCopies(slow))
 	}

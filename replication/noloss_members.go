@@ -253,18 +253,18 @@ func (n *Node) updateProposal(now time.Time) {
 	k.proposal, k.proposalReason = want, reason
 }
 
-// backOff temporarily bars a slow replica from rejoining the in-sync set. A relapse within maxBackoff doubles the delay.
+// backOff temporarily bars a slow replica from rejoining the in-sync set. A relapse within the longest delay doubles it.
 func (l *masterState) backOff(id string, now time.Time) {
-	s := l.backoffs[id]
+	s, longest := l.backoffs[id], maxBackoff*l.ackTimeout
 	switch {
-	case s == nil || now.Sub(s.until) > maxBackoff:
-		maps.DeleteFunc(l.backoffs, func(_ string, s *backoff) bool { return now.Sub(s.until) > maxBackoff })
-		s = &backoff{delay: minBackoff}
+	case s == nil || now.Sub(s.until) > longest:
+		maps.DeleteFunc(l.backoffs, func(_ string, s *backoff) bool { return now.Sub(s.until) > longest })
+		s = &backoff{delay: minBackoff * l.ackTimeout}
 		l.backoffs[id] = s
 	case now.Before(s.until):
 		return
 	default:
-		s.delay = min(2*s.delay, maxBackoff)
+		s.delay = min(2*s.delay, longest)
 	}
 	s.until = now.Add(s.delay)
 }

@@ -135,11 +135,14 @@ func TestDeliveryIsProgressOnLargeCommand(t *testing.T) {
 }
 
 func TestBackoffEndsAfterQuietPeriod(t *testing.T) {
-	k, now := masterState{backoffs: map[string]*backoff{}}, time.Now()
-	for _, c := range [][2]time.Duration{{0, time.Second}, {5 * time.Second, 2 * time.Second}, {2 * maxBackoff, time.Second}} {
-		now = now.Add(c[0])
-		if k.backOff("aa", now); k.backoffs["aa"].delay != c[1] {
-			t.Errorf("after %v: delay %v, want %v", c[0], k.backoffs["aa"].delay, c[1])
+	for _, patience := range []time.Duration{500 * time.Millisecond, 50 * time.Millisecond} {
+		k, now := masterState{ackTimeout: patience, backoffs: map[string]*backoff{}}, time.Now()
+		// The time until the next relapse and the resulting delay, in multiples of the patience.
+		for _, c := range [][2]time.Duration{{0, 2}, {10, 4}, {10, 8}, {10, 16}, {20, 32}, {40, 64}, {80, 120}, {241, 2}} {
+			now = now.Add(c[0] * patience)
+			if k.backOff("aa", now); k.backoffs["aa"].delay != c[1]*patience {
+				t.Errorf("after %v: delay %v, want %v", c[0]*patience, k.backoffs["aa"].delay, c[1]*patience)
+			}
 		}
 	}
 }

@@ -34,7 +34,7 @@ func (c *session) validateNoLoss(ctx context.Context, name []byte, edits []failo
 	if !slices.ContainsFunc(edits, func(e failover.Edit) bool { return failover.ConcernsNoLoss(e.Option) }) {
 		return nil
 	}
-	reason, stops := "", ""
+	reason, stops, consistency := "", "", false
 	err := c.withMaster(ctx, name, func(lp *loop, m *failover.Master) {
 		s := m.Settings.Clone()
 		for _, e := range edits {
@@ -43,7 +43,7 @@ func (c *session) validateNoLoss(ctx context.Context, name []byte, edits []failo
 		if enables {
 			reason = lp.m.NoLossObjection(m.Name, &s)
 		} else if s.NoLoss {
-			stops = lp.m.StopsWrites(m.Name, &s)
+			stops, consistency = lp.m.StopsWrites(m.Name, &s), s.PreferConsistency
 		}
 	})
 	switch {
@@ -51,6 +51,8 @@ func (c *session) validateNoLoss(ctx context.Context, name []byte, edits []failo
 		return err
 	case reason != "":
 		return resp.Errorf("ERR Cannot enable no-loss mode: %s", reason)
+	case stops != "" && consistency:
+		return resp.Errorf("ERR %s", stops)
 	case stops != "":
 		return resp.Errorf("ERR All writes would stop: %s", stops)
 	}

@@ -233,7 +233,7 @@ func (lp *loop) pollQuorum(now time.Time) {
 	st := lp.s.quorum.Status()
 	lp.publishStoreFault(st.Store)
 	lp.publishCertExpiry(now)
-	q := failover.Quorum{At: now, Formed: st.Formed, Behind: st.Behind, Leader: st.Leader, Mixed: st.Mixed, PreLineage: st.PreLineage, PreInherit: st.PreInherit, PreDetection: st.PreDetection, Outdated: st.Outdated, Waits: st.Waits, Contested: st.Contested,
+	q := failover.Quorum{At: now, Formed: st.Formed, Behind: st.Behind, Leader: st.Leader, Mixed: st.Mixed, PreLineage: st.PreLineage, PreInherit: st.PreInherit, PreDetection: st.PreDetection, Outdated: st.Outdated, PreConsistency: st.PreConsistency, Waits: st.Waits, Contested: st.Contested,
 		Appointed: st.Appointed, Locations: lp.locations(st.Members),
 		Slack: lp.s.quorum.Slack(), Lacking: st.Lacking, Strangers: st.Strangers, Ahead: st.ClockAhead, Clocks: map[string]time.Duration{}, StoreFaults: map[string]string{}}
 	for _, c := range st.Clocks {
@@ -278,7 +278,7 @@ func (lp *loop) pollQuorum(now time.Time) {
 			n.proof = p.Proof
 		}
 	}
-	if q.Formed != lp.quorum.Formed || q.Behind != lp.quorum.Behind || q.Leader != lp.quorum.Leader || q.Waits != lp.quorum.Waits || q.Outdated != lp.quorum.Outdated || q.Mixed != lp.quorum.Mixed ||
+	if q.Formed != lp.quorum.Formed || q.Behind != lp.quorum.Behind || q.Leader != lp.quorum.Leader || q.Waits != lp.quorum.Waits || q.Outdated != lp.quorum.Outdated || q.Mixed != lp.quorum.Mixed || q.PreConsistency != lp.quorum.PreConsistency ||
 		q.PreLineage != lp.quorum.PreLineage || q.PreInherit != lp.quorum.PreInherit || q.PreDetection != lp.quorum.PreDetection || !slices.Equal(q.Voters, lp.quorum.Voters) || !maps.Equal(q.StoreFaults, lp.quorum.StoreFaults) || !slices.Equal(q.Contested, lp.quorum.Contested) ||
 		q.Ahead.Round(time.Second) != lp.quorum.Ahead.Round(time.Second) || !maps.Equal(q.Clocks, lp.quorum.Clocks) ||
 		q.Appointed != lp.quorum.Appointed || !maps.Equal(q.Locations, lp.quorum.Locations) ||

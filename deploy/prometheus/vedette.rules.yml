@@ -22,13 +22,20 @@ groups:
             {{ with printf "topk(1, vedette_sentinel_finding_text{master=%q, kind!=\"cut-off\"})" $labels.master | query }}{{ . | first | label "text" }}{{ else }}No sentinel can reach the master {{ $labels.master }}, and no failover has completed{{ end }}
           runbook_url: https://github.com/vedette-ha/vedette/blob/main/docs/runbooks/VedetteMasterDown.md
       - alert: VedetteMasterNotReplaceable
-        expr: 'max by (master) (vedette_sentinel_master_replaceable) == 0 unless on (master) max by (master) (vedette_sentinel_master_up) == 0'
+        expr: 'max by (master) (vedette_sentinel_master_replaceable) == 0 unless on (master) max by (master) (vedette_sentinel_master_up) == 0 unless on (master) vedette_sentinel_finding{kind="one-copy"}'
         for: 2m
         labels: {severity: critical}
         annotations:
           summary: >-
             {{ with printf "topk(1, vedette_sentinel_finding_text{master=%q, kind!=\"cut-off\"})" $labels.master | query }}{{ . | first | label "text" }}{{ else }}No replica of {{ $labels.master }} is eligible for promotion{{ end }}
           runbook_url: https://github.com/vedette-ha/vedette/blob/main/docs/runbooks/VedetteMasterNotReplaceable.md
+      - alert: VedetteMasterAlone
+        expr: 'max by (master) (vedette_sentinel_finding{kind="one-copy"})'
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: 'New writes to {{ $labels.master }} have only one copy: the master has no in-sync replica'
+          runbook_url: https://github.com/vedette-ha/vedette/blob/main/docs/runbooks/VedetteMasterAlone.md
       - alert: VedetteServiceDegraded
         expr: |
           max by (master, kind, about) (vedette_sentinel_finding{kind=~"no-connections|wrong-server|disk-hung|disk-slow|slow-commands|stalls|network|dns|slow-connections|slow|client-pause|proxy|proxy-port|writes-fail|slow-replica|overload"})
@@ -228,7 +235,7 @@ groups:
             vedette_sentinel_finding{health=~"degraded|down", kind!~"backup-stale|no-connections|wrong-server|disk-hung|disk-slow|slow-commands|stalls|network|dns|slow-connections|slow|client-pause|proxy|proxy-port|writes-fail|slow-replica|overload"}
             # The alerts about a replica set cover the findings that cause them.
             unless (vedette_sentinel_finding{health="down"} and on (master) ALERTS{alertname="VedetteMasterDown"})
-            unless (vedette_sentinel_finding{kind=~"no-replica|awaited"} and on (master) ALERTS{alertname=~"VedetteMaster.+"})
+            unless (vedette_sentinel_finding{kind=~"no-replica|awaited|one-copy"} and on (master) ALERTS{alertname=~"VedetteMaster.+"})
             unless on (master, about) (label_replace(vedette_sentinel_replica_promotable == 0 or vedette_sentinel_replica_up == 0
               or vedette_sentinel_replica_master_link_up == 0, "about", "$1", "replica", "(.+)") and on (master) ALERTS{alertname=~"VedetteMaster.+"})
             unless (vedette_sentinel_finding{kind=~"no-majority|high-quorum|forming"} and on (master) ALERTS{alertname="VedetteNoQuorum"})

@@ -25,6 +25,26 @@ tests:
               summary: m has a new master
               runbook_url: https://github.com/vedette-ha/vedette/blob/main/docs/runbooks/VedetteFailover.md
 
+  - name: a master continues alone
+    interval: 10s
+    input_series:
+      - series: vedette_sentinel_master_replaceable{master="m", instance="s1"}
+        values: 0x60
+      - series: vedette_sentinel_finding{master="m", kind="one-copy", health="degraded", about="", instance="s1"}
+        values: 1x60
+    alert_rule_test:
+      - eval_time: 8m
+        alertname: VedetteMasterNotReplaceable
+      - eval_time: 8m
+        alertname: VedetteFinding
+      - eval_time: 3m
+        alertname: VedetteMasterAlone
+        exp_alerts:
+          - exp_labels: {severity: critical, master: m}
+            exp_annotations:
+              summary: 'New writes to m have only one copy: the master has no in-sync replica'
+              runbook_url: https://github.com/vedette-ha/vedette/blob/main/docs/runbooks/VedetteMasterAlone.md
+
   - name: a master fails and there is no failover
     interval: 10s
     input_series:

@@ -246,6 +246,8 @@ func (c *cluster) host(name string) *memnet.Host {
 	switch {
 	case i < 0:
 		c.t.Fatalf("no host %q", name)
+	case i < 3 && i >= len(c.nodes): // see useWitnessLayout
+		return c.net.Host("10.0.1.3")
 	case i < 3:
 		return c.nodes[i].host
 	case i < 6:
@@ -398,6 +400,9 @@ func (c *cluster) process(name string) *process {
 		if n.name == name {
 			return n.proc
 		}
+	}
+	if name == "n3" { // see useWitnessLayout
+		return nil
 	}
 	return c.sentinel(name).proc
 }

@@ -25,6 +25,7 @@ func exemptions() map[invariant.Name]string {
 		"ForeignServersUntouched":    "only the scenarios of identity_test.go have foreign servers, and they check them",
 		"RescueWaivedOnlyIfLossless": "a step does not show rescue files; see TestRescueWaiver",
 		"LoadingMasterKeepsRole":     "a server's step does not show that it loads; see TestAllServersLoad",
+		"LoneMasterIsCurrent":        "a violation shows as one of MembersHaveAckedWrites or FreshReads; see TestWitnessSeeds",
 		"ReplicaHasPrefix":           "a step shows offsets, not the stream's bytes; checkData compares the servers' keys after the faults",
 		"DatasetMatchesStream":       "a step does not show the dataset; checkData compares the servers' keys after the faults",
 		"MapHasNewestClaim":          "the nodes' views are collected outside the state machine, and are not traced; the model checks it",

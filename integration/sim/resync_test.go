@@ -110,3 +110,18 @@ func TestAbsenceAcrossAFailover(t *testing.T) {
 		})
 	}
 }
+
+// A replica outside the in-sync set is fenced too. It would otherwise get writes that the target lacks.
+func TestRemovedReplicaIsFenced(t *testing.T) {
+	withDurableCluster(t, func(c *cluster) {
+		c.command(c.sentinels[0].addr(), "SENTINEL", "SET", "m", "ack-patience-milliseconds", 3000)
+		c.inject("pause n3")
+		c.awaitInSync(2)
+		fences := func() int { return strings.Count(c.nodes[2].log.String(), "replicating from "+c.nodes[0].addr()) }
+		before := fences()
+		c.injectAll("resume n3; cut n1 s1,s2,s3")
+		if c.await(settleTime, "switch", c.switchedFrom(c.nodes[0].addr(), c.sentinels...)); fences() == before {
+			t.Error("n3 was not fenced")
+		}
+	})
+}

@@ -141,7 +141,7 @@ func effectOfLoss(f *topology.Set, all, rest []process) (effect, advice string) 
 	case f.Copies != nil && serverLost && noMajority:
 		return down + "too few sentinels would remain to shrink the in-sync set", moveSentinel
 	case lacksSpareByDesign(f) && serverLost: // checkNoLoss reports this once
-	case serverLost && !noLoss.Prefer && len(inSyncZones) < noLoss.Need:
+	case serverLost && !noLoss.Prefer && !noLoss.Consistency && len(inSyncZones) < noLoss.Need:
 		return down + "too few in-sync servers would remain for no-loss mode", moveReplica
 	case serverLost && !noLoss.Prefer && noLoss.OtherZone && !topology.SpansZones(inSyncZones):
 		return down + "no-loss-other-zone would block writes", "Run a replica in a third zone."

@@ -260,6 +260,9 @@ func masterFaults() []faultCase {
 			markDown(&f.Replicas[0], "refused")
 			f.Replicas[0].Copy, f.Next = topology.CopyUnavailable, ""
 		}, kind: KindWritesBlocked, cause: "The replica 10.0.0.2:6379 is not running", advice: "Start it"},
+		{name: "the master continues alone", edit: func(f *topology.Set) {
+			f.Copies = &topology.Copies{State: "degraded", Need: 2, Have: 1, Consistency: true}
+		}, kind: KindOneCopy, cause: "New writes have only one copy", advice: "Bring the replica back"},
 		{name: "restart loop", edit: func(f *topology.Set) { f.Master.Trend.Restarts = 4 },
 			kind: KindRestartLoop, cause: "The master 10.0.0.1:6379 has restarted 4 times", advice: "log"},
 	}

@@ -147,6 +147,7 @@ var catalog = [...]KindInfo{
 	{KindNoAcks, Degraded, 0, "the master receives no acknowledgments from a replica"},
 	{KindLag, Degraded, 0, "a replica has high replication lag"},
 	{KindDiverged, Degraded, 0, "a replica has diverged: it failed to apply replicated commands"},
+	{KindOneCopy, Degraded, 0, "`no-loss-prefer consistency`: the master is the only in-sync server, so new writes are on one disk"},
 	{KindNoSpareInSync, Degraded, 0, "no-loss mode: one more failure will block writes; a hint with two data servers and a witness"},
 	{KindNotDurable, Degraded, 0, "no-loss mode: a setting such as `appendfsync no` has ended the power-failure guarantee; a hint if the servers never had it"},
 	{KindNotApplied, Degraded, 0, "the sentinels cannot apply a managed setting or user to a server"},
@@ -307,6 +308,7 @@ const (
 	KindNoAcks               Kind = "unheard"
 	KindLag                  Kind = "lags"
 	KindDiverged             Kind = "differs"
+	KindOneCopy              Kind = "one-copy"
 	KindNoSpareInSync        Kind = "copies"
 	KindNotDurable           Kind = "not-durable"
 	KindNotApplied           Kind = "not-applied"

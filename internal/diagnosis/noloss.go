@@ -12,6 +12,8 @@ import (
 // blocked. The failover itself waits for them much longer.
 const blockedAfterSwitch = 3 * time.Second
 
+const oneCopyImpact = "If it fails, writes stop until it returns. If its disk is lost, so are those writes."
+
 // checkNoLoss checks no-loss mode. If a faulty replica has left the in-sync set, the impact on writes
 // is appended to that replica's finding.
 func (ck *checker) checkNoLoss() {
@@ -58,16 +60,21 @@ func (ck *checker) checkNoLoss() {
 		}
 	}
 	switch {
+	case c.OneCopy() && c.State == "degraded":
+		ck.report(KindOneCopy, "", "New writes have only one copy, on the master "+ck.f.Master.Addr+".").impact(oneCopyImpact).
+			advise("Bring the replica back, or replace its host. It rejoins automatically once it has caught up.")
 	case first != nil && c.State == "blocked":
 		first.reclassify(kind)
 		first.Health = Down
 		first.impact(impact)
-		if !c.Prefer && !c.OtherZone {
-			first.impact("If no server can return, add a replica, or give up the guarantee with SENTINEL SET " + ck.name() + " no-loss-prefer availability.")
+		if !c.Prefer && !c.OtherZone && !c.Consistency {
+			first.impact("If no server can return, add a replica, or accept writes with one copy: SENTINEL SET " + ck.name() +
+				" no-loss-prefer consistency. Without appendfsync always, use no-loss-prefer availability, which gives up the guarantee.")
 		}
 	case first != nil:
 		first.impact(impact)
 	case c.State == "degraded" && c.Have > c.Need && ck.hasFileFault(): // checkFiles reports the cause
+	case c.State == "degraded" && c.Consistency && c.Have == c.Need: // checkFiles or checkDurability does
 	case lacksSpareByDesign(ck.f):
 		ck.reportWitnessLayout(c)
 	case len(ck.f.Replicas) < c.Need:
@@ -83,14 +90,16 @@ func (ck *checker) checkNoLoss() {
 // third data server.
 func lacksSpareByDesign(f *topology.Set) bool {
 	c := f.Copies
-	return c != nil && c.State == "degraded" && c.Need == 2 && c.Have == 2 && len(f.Replicas) == 1 &&
+	return c != nil && c.State == "degraded" && !c.Consistency && c.Need == 2 && c.Have == 2 && len(f.Replicas) == 1 &&
 		slices.ContainsFunc(f.Sentinels, func(s topology.Sentinel) bool { return s.Placement.Witness })
 }
 
 // reportWitnessLayout reminds the operator of what the failure of a server would mean.
 func (ck *checker) reportWitnessLayout(c *topology.Copies) {
-	found := ck.report(KindNoSpareInSync, "", "With two data servers and a witness, no-loss mode blocks writes while either server is down.")
+	found := ck.report(KindNoSpareInSync, "", "With two data servers and a witness, no-loss mode blocks writes while either server is down.").
+		impact("With no-loss-prefer consistency, the other server would continue alone.")
 	if found.Health = Healthy; c.Prefer {
+		found.Consequence = ""
 		found.Cause = "With two data servers and no-loss-prefer availability, either server continues alone, which can lose acknowledged writes."
 		found.advise("To restore the guarantee", ck.sentinelCommand("SET %s no-loss-prefer safety", ck.name()))
 	}
@@ -105,6 +114,10 @@ func noLossImpact(c *topology.Copies) (kind Kind, impact string) {
 		return KindWritesBlocked, fmt.Sprintf("Writes are blocked or rejected: no-loss mode requires acknowledgment from %d servers in two zones (no-loss-other-zone).", c.Need)
 	case c.State == "starting":
 		return KindNoSpareInSync, fmt.Sprintf("No-loss mode is not active yet: it requires %d in-sync servers.", c.Need)
+	case c.State == "blocked" && c.Consistency:
+		return KindWritesBlocked, "Writes are blocked or rejected: to continue alone, the master needs a majority of the sentinels, a working disk and appendfsync always."
+	case c.Consistency:
+		return KindNoSpareInSync, fmt.Sprintf("Writes have less redundancy than configured. In-sync servers wanted: %d. Available: %d.", c.Need, c.Have)
 	case c.State == "blocked":
 		return KindWritesBlocked, fmt.Sprintf("Writes are blocked or rejected: no-loss mode requires acknowledgment from %d servers, including the master.", c.Need)
 	case c.Prefer:

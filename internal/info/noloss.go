@@ -27,7 +27,17 @@ type Standing struct {
 	Fenced bool
 	// Waivable is set on a master that accepts NOLOSS WAIVE.
 	Waivable bool `json:"-"`
+	// Joining lists the replicas outside Set that the master also waits for.
+	Joining []Copy `json:"-"`
+	// Unsynced is the length of the stream that a master which needs no replica has yet to fsync, in bytes.
+	Unsynced int64 `json:"-"`
 }
+
+// FileNoLossMarker names the file with a server's copy ID in [Server.FileFaults].
+const FileNoLossMarker = "no-loss marker file"
+
+// WhyDisconnected is the [Standing.Why] of a removal that the master requests without waiting for a timeout.
+const WhyDisconnected = "has lost its connection to the master"
 
 // Copy identifies a member of the in-sync set. A server that loses its data gets a new ID.
 type Copy struct {
@@ -74,6 +84,10 @@ func (n *Standing) parse(f Field) {
 		n.Set = parseCopies(value)
 	case "noloss_min_copies":
 		n.MinCopies = int(count(value))
+	case "noloss_joining":
+		n.Joining = parseCopies(value)
+	case "noloss_unsynced":
+		n.Unsynced = count(value)
 	case "noloss_slow":
 		n.Slow = parseCopies(value)
 	case "noloss_wish":
@@ -88,7 +102,7 @@ func (n *Standing) parse(f Field) {
 func removalReason(code string) string {
 	switch code {
 	case "disconnected":
-		return "has lost its connection to the master"
+		return WhyDisconnected
 	case "stopping":
 		return "is shutting down"
 	case "slow":

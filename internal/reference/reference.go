@@ -115,21 +115,54 @@ func (d *Deployment) ServerSettings() (list []Setting) {
 
 // usesAOF reports whether the data servers have appendonly yes, after the extra lines.
 func (d *Deployment) usesAOF() bool {
-	on := d.has(AOF)
+	value := d.extraServerSetting("appendonly")
+	return value == "yes" || value == "" && d.has(AOF)
+}
+
+// extraServerSetting returns the value that the extra lines give a data server's directive, or "".
+func (d *Deployment) extraServerSetting(name string) (value string) {
 	for _, line := range d.ExtraServerLines {
-		if words, _ := conf.SplitArgs(strings.ToLower(line)); len(words) == 2 && words[0] == "appendonly" {
-			on = words[1] == "yes"
+		if words, _ := conf.SplitArgs(strings.ToLower(line)); len(words) == 2 && words[0] == name {
+			value = words[1]
 		}
 	}
-	return on
+	return value
 }
 
 // disablesNoLoss reports whether the extra lines override the sentinels' no-loss yes.
 func (d *Deployment) disablesNoLoss() bool { return d.extraMasterSetting("no-loss") == "no" }
 
-// BlocksWithoutReplica reports whether a master stops accepting writes when it has no in-sync replica.
-func (d *Deployment) BlocksWithoutReplica() bool {
-	return d.has(NoLoss) && !d.disablesNoLoss() && d.extraMasterSetting("no-loss-prefer") != "availability"
+// Preference returns the value of no-loss-prefer, or "" without no-loss mode.
+func (d *Deployment) Preference() string {
+	if !d.has(NoLoss) || d.disablesNoLoss() {
+		return ""
+	}
+	return cmp.Or(d.extraMasterSetting("no-loss-prefer"), "safety")
+}
+
+// ConsistencyLine returns the sentinel directive with which either of two data servers continues alone.
+func ConsistencyLine(master string) string {
+	return "sentinel no-loss-prefer " + master + " consistency"
+}
+
+// ConsistencyConflict returns the setting that rules out no-loss-prefer consistency, or "".
+func (d *Deployment) ConsistencyConflict() string {
+	switch fsync := cmp.Or(d.extraServerSetting("appendfsync"), "always"); {
+	case !d.usesAOF():
+		return "appendonly no"
+	case fsync != "always":
+		return "appendfsync " + fsync
+	case d.extraServerSetting("no-appendfsync-on-rewrite") == "yes":
+		return "no-appendfsync-on-rewrite yes"
+	case d.extraMasterSetting("no-loss-other-zone") == "yes":
+		return "no-loss-other-zone yes"
+	}
+	return ""
+}
+
+// MayDefaultToConsistency reports whether the extra lines neither choose no-loss-prefer nor conflict with consistency.
+func (d *Deployment) MayDefaultToConsistency() bool {
+	return d.Preference() != "" && d.extraMasterSetting("no-loss-prefer") == "" && d.ConsistencyConflict() == ""
 }
 
 // extraMasterSetting returns the value that the extra lines give an option of SENTINEL SET, or "".

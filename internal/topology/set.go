@@ -158,4 +158,10 @@ type Copies struct {
 	// another took over.
 	NeverLed, Led bool
 	OtherZone     bool `json:",omitempty"` // no-loss-other-zone is set
+	Consistency   bool `json:",omitempty"` // no-loss-prefer is set to "consistency"
+}
+
+// OneCopy reports whether the master is the only in-sync server, with no-loss-prefer consistency. c may be nil.
+func (c *Copies) OneCopy() bool {
+	return c != nil && c.Consistency && c.Have == 1 && (c.State == "degraded" || c.State == "blocked")
 }

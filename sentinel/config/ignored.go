@@ -75,7 +75,7 @@ func ignoreConditions() map[string]func(c *Config, m *failover.Master, args []st
 		}, "it is not shorter than down-after-milliseconds"),
 		"fast-detection": when(func(_ *Config, m *failover.Master, _ []string) bool {
 			return m.Settings.FastDetection != "" && !m.Settings.UsesHeartbeats()
-		}, "auto requires no-loss yes and no-loss-prefer safety"),
+		}, "auto requires no-loss yes and no-loss-prefer safety or consistency"),
 		"silent-down-after-milliseconds": fastWait((*failover.Settings).SilentAfter),
 		"disk-down-after-milliseconds":   fastWait((*failover.Settings).DiskAfter),
 		"rename-command": when(func(_ *Config, _ *failover.Master, args []string) bool {

@@ -46,6 +46,8 @@ type Status struct {
 	PreInherit bool
 	// PreDetection is true if a member is known not to support fast-detection.
 	PreDetection bool
+	// PreConsistency is the address of a member that may not support no-loss-prefer consistency, or "".
+	PreConsistency string
 	// LeaderElsewhere is the address of a member that sees a Raft leader while this sentinel does not.
 	LeaderElsewhere string
 	// Outdated is the address of a member that does not support no-loss mode or has not responded yet,
@@ -155,6 +157,9 @@ func (r *raftServer) status() Status {
 	s.Behind = meta.Ready && !s.Formed
 	if s.Formed && r.state.Level() < featurelevel.NoLoss {
 		s.Outdated = r.peers.MemberBelowLevel(featurelevel.NoLoss)
+	}
+	if s.Formed && r.state.Level() < featurelevel.Consistency {
+		s.PreConsistency = r.peers.MemberBelowLevel(featurelevel.Consistency)
 	}
 	s.Mixed = r.peers.MemberBelowLevel(featurelevel.Give) != ""
 	s.PreLineage, s.PreInherit = r.peers.KnownBelowLevel(featurelevel.Lineage), r.peers.KnownBelowLevel(featurelevel.Inherit)

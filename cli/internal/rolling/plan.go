@@ -146,7 +146,8 @@ func (s *state) setReady(o *Policy, m *admin.Master) error {
 	if set.noLoss == "" {
 		return nil
 	}
-	spare := set.noLoss == "safe" && set.inSync > set.minInSync
+	// A master that may continue alone is left alone only if it has no second replica.
+	spare := set.noLoss == "safe" && set.inSync > set.minInSync && set.inSync >= min(len(m.Replicas), 2)
 	accepted := o.AllowDowntime && (set.noLoss == "safe" || set.noLoss == "degraded") && set.inSync >= min(len(m.Replicas), set.minInSync)
 	if set.settled && !spare && !accepted && set.noLoss == "degraded" && set.inSync == len(m.Replicas) {
 		return fmt.Errorf("%s has no in-sync replica to spare (no-loss-state degraded); --allow-downtime accepts that", m.Name)

@@ -79,7 +79,7 @@ func (rs *ReplicaSet) MayBeIsolated() bool {
 // all run. If only the path to the master has failed, the replicas notice that later than the master does.
 func (rs *ReplicaSet) awaitsAllReplicas() bool {
 	b := rs.LastBeat(rs.Master)
-	if b == nil || b.ReplicaWait < maxBeatAge || b.ReplicaWait > 2*rs.Settings().SilentAfter() {
+	if b == nil || rs.Agreed.HasOneCopy() || b.ReplicaWait < maxBeatAge || b.ReplicaWait > 2*rs.Settings().SilentAfter() {
 		return false
 	}
 	return rs.fastVerdictsAllowed() && rs.Agreed.FailoverIsLossless() && !slices.ContainsFunc(rs.Servers, func(n *Server) bool {

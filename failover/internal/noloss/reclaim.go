@@ -32,20 +32,26 @@ func (rc *Reconciler) Reclaim(processID string) state.Body {
 	}
 	b := state.ReclaimNoLoss{Name: rc.Name, Seen: rc.Agreed.Safety, Settings: record.Settings, Safety: *record.Safety}
 	b.Safety.Term, b.Safety.Version, b.Safety.Why = state.NewGeneration(processID, max(top, record.Term()))+1, 0, ""
-	// Every acknowledged write is on at least Settings.Copies() servers. If fewer in-sync members than
+	// Every acknowledged write is on at least Settings.MinCopies() servers. If fewer in-sync members than
 	// that are missing, some responding server has each write.
 	enough := func(set []info.Copy) bool {
 		absent := slices.DeleteFunc(slices.Clone(set), func(c info.Copy) bool {
 			return slices.ContainsFunc(witnesses, func(n *monitor.Server) bool { return n.Info.NoLoss.Copy == c.ID })
 		})
-		return len(absent) < record.Settings.Copies() || record.Settings.PreferAvailability
+		return len(absent) < record.Settings.MinCopies() || record.Settings.PreferAvailability
 	}
+	var all []info.Copy
+	for _, n := range rc.Servers {
+		all = append(all, n.Copy())
+	}
+	// Any server may have joined the in-sync set and then continued alone, unless a master knows that none has.
+	mayMissLoneMaster := record.Settings.PreferConsistency && !enough(all)
 	current := slices.DeleteFunc(slices.Clone(witnesses), func(n *monitor.Server) bool { return highestKnownTerm(n) < top })
 	if i := slices.IndexFunc(current, func(n *monitor.Server) bool { return n.Info.NoLoss.Leads }); i >= 0 {
 		n := current[i]
 		b.Addr, b.Safety.Leader, b.Safety.Set = n.ID.Addr, n.Copy(), n.Info.NoLoss.Set
 		contradictsShardMap := rc.Agreed.Shard != nil && n != rc.Master
-		if !enough(b.Safety.Set) || contradictsShardMap {
+		if !enough(b.Safety.Set) || contradictsShardMap || n.Info.NoLoss.Wish != nil && mayMissLoneMaster {
 			return nil
 		}
 		return b
@@ -54,10 +60,7 @@ func (rc *Reconciler) Reclaim(processID string) state.Body {
 	b.Addr, b.Safety.Set = rc.Agreed.Addr, []info.Copy{b.Safety.Leader}
 	// The recorded in-sync set is not from the servers' highest term, so any server may be a member.
 	if top != record.Term() {
-		known, b.Safety.Set = nil, nil
-		for _, n := range rc.Servers {
-			known = append(known, n.Copy())
-		}
+		known, b.Safety.Set = all, nil
 	}
 	for _, n := range current {
 		behind := slices.ContainsFunc(current, func(o *monitor.Server) bool { return rc.Newer(rc.DataOf(o), rc.DataOf(n)) })
@@ -65,7 +68,7 @@ func (rc *Reconciler) Reclaim(processID string) state.Body {
 			b.Safety.Set = append(b.Safety.Set, n.Copy())
 		}
 	}
-	if !enough(known) {
+	if !enough(known) || mayMissLoneMaster {
 		return nil
 	}
 	return b

@@ -28,6 +28,7 @@ type Reconciler struct {
 	retryAt        monitor.PerServer[time.Time] // earliest time for the next NOLOSS FOLLOW or OFF
 
 	removal removalRequest
+	lone    loneRequest
 
 	lastNoLossEvent string // suppresses duplicate events
 	alert           noLossAlert

@@ -31,6 +31,8 @@ func (rc *Reconciler) Objection(s *state.Settings) string {
 	switch {
 	case !rc.Replicated().Formed():
 		return state.NotFormed
+	case rc.consistencyObjection(s) != "":
+		return rc.consistencyObjection(s)
 	case rc.Agreed.NoLossActive() && !rc.ForeignSupervised(rc.Master):
 		return ""
 	case rc.Agreed.Claim != nil:
@@ -78,16 +80,36 @@ func (rc *Reconciler) foreignActiveMaster() *monitor.Server {
 	return nil
 }
 
-// StopsWrites returns why the settings s would immediately block writes in no-loss mode, or "" if they
-// would not.
+// StopsWrites returns why the settings s would immediately block writes in no-loss mode, or would not let the
+// master continue alone as they promise. Otherwise it returns "".
 func (rc *Reconciler) StopsWrites(s *state.Settings) string {
 	switch {
+	case rc.consistencyObjection(s) != "":
+		return rc.consistencyObjection(s)
 	case !rc.Agreed.NoLossEnforced():
 		return ""
 	case s.MinCopies() > max(len(rc.Agreed.Safety.Set), rc.Settings().MinCopies()):
 		return fmt.Sprintf("the in-sync set needs %d members, including the master, but has %d", s.MinCopies(), len(rc.Agreed.Safety.Set))
 	case s.RequiresOtherZone() && !rc.Settings().RequiresOtherZone():
 		return rc.otherZoneObjection(s, func(n *monitor.Server) bool { return rc.Agreed.Safety.Has(n.Info.NoLoss.Copy) })
+	}
+	return ""
+}
+
+// consistencyObjection returns why the master could not continue alone although s prefers consistency, or "".
+func (rc *Reconciler) consistencyObjection(s *state.Settings) string {
+	switch {
+	case !s.PreferConsistency:
+		return ""
+	case s.OtherZone:
+		return "no-loss-prefer consistency lets one server acknowledge writes, which no-loss-other-zone forbids"
+	case rc.Settings().PreferConsistency: // other settings remain editable
+		return ""
+	}
+	for _, n := range rc.Servers {
+		if setting := n.Info.VolatileSetting; setting != "" && n.Up {
+			return fmt.Sprintf("no-loss-prefer consistency requires appendonly yes and appendfsync always, but %s has %s", rc.Shown(n.ID.Addr), setting)
+		}
 	}
 	return ""
 }

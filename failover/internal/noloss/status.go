@@ -52,6 +52,13 @@ func (rc *Reconciler) AnnounceInSyncChanges(old *state.Master) {
 		}
 	}
 	rc.announceGuaranteeWaived(prev, cur)
+	switch alone := rc.Agreed.HasOneCopy(); {
+	case alone == old.HasOneCopy():
+	case alone:
+		rc.host.MasterEvent(monitor.Warning, "+no-loss-one-copy", "#new writes are stored only on "+rc.Shown(cur.Leader.Addr).String())
+	default:
+		rc.host.MasterEvent(monitor.Warning, "-no-loss-one-copy")
+	}
 }
 
 // removalReason returns why c left the in-sync set.
@@ -98,12 +105,20 @@ func (rc *Reconciler) State() string {
 	if status == "safe" && slices.ContainsFunc(rc.Servers, rc.inSyncWithFileFault) {
 		return "degraded"
 	}
+	if status == "safe" && len(rc.Agreed.Safety.Set) == 2 && slices.ContainsFunc(rc.Servers, rc.inSyncButVolatile) {
+		return "degraded"
+	}
 	return status
 }
 
 // inSyncWithFileFault reports whether n is in the in-sync set, but could not prove that after a crash.
 func (rc *Reconciler) inSyncWithFileFault(n *monitor.Server) bool {
 	return n.Info.FileFaults != "" && rc.Agreed.Safety.Has(n.Info.NoLoss.Copy)
+}
+
+// inSyncButVolatile reports whether n is in the in-sync set, but has a setting with which it may not continue alone.
+func (rc *Reconciler) inSyncButVolatile(n *monitor.Server) bool {
+	return n.Info.VolatileSetting != "" && rc.Agreed.Safety.Has(n.Info.NoLoss.Copy)
 }
 
 // noLossAlert is the last published health of no-loss mode.

@@ -31,11 +31,11 @@ func (rc *Reconciler) keepOtherZone(requested []info.Copy) []info.Copy {
 	return set
 }
 
-// proposeInSyncSet proposes the in-sync set that the master requests, as far as the zones allow.
+// proposeInSyncSet proposes the in-sync set that the master requests, as far as the zones and its disk allow.
 func (rc *Reconciler) proposeInSyncSet(requested []info.Copy, why string) {
 	s, set := rc.Agreed.Safety, rc.keepOtherZone(requested)
 	unchanged := len(set) == len(s.Set) && !slices.ContainsFunc(set, func(c info.Copy) bool { return !slices.Contains(s.Set, c) })
-	if len(set) > len(requested) && unchanged {
+	if len(set) > len(requested) && unchanged || rc.leavesMasterAlone(set) && !rc.mayContinueAlone() {
 		return
 	}
 	oneZone := !s.Kept && rc.Settings().OtherZone && !rc.SpansZones(set)

@@ -2,8 +2,10 @@ package promotion
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/vedette-ha/vedette/failover/internal/monitor"
+	"github.com/vedette-ha/vedette/failover/internal/state"
 	"github.com/vedette-ha/vedette/internal/info"
 	"github.com/vedette-ha/vedette/internal/topology"
 )
@@ -42,4 +44,20 @@ func (j *Judge) awaitsDiskRecovery() bool {
 	return slices.ContainsFunc(j.Servers, func(n *monitor.Server) bool {
 		return n.IsReplica() && j.Replica(n, Request{}) == SameDiskFault
 	})
+}
+
+// maxLoneDiskWait is how long a server may have been waiting for its disk when it becomes the only in-sync server.
+const maxLoneDiskWait = state.DefaultAckPatience / 2
+
+// MayBeOnlyCopy reports whether the disk of n can be trusted with writes that no other server has. With
+// no-loss-prefer consistency, n must be able to store them, and to prove after a crash that it has them.
+func (j *Judge) MayBeOnlyCopy(n *monitor.Server) bool {
+	if !j.Settings().PreferConsistency {
+		return true
+	}
+	if beat := j.LastBeat(n); beat != nil && beat.DiskWait >= maxLoneDiskWait {
+		return false
+	}
+	lostFile := strings.Contains(n.Info.FileFaults, info.FileAOF) || strings.Contains(n.Info.FileFaults, info.FileNoLossMarker)
+	return n.Info.VolatileSetting == "" && !lostFile && !j.cannotWrite(n)
 }

@@ -41,7 +41,8 @@ func (j *Judge) MayOverwrite(n *monitor.Server) bool {
 
 // GuaranteedComplete reports whether the no-loss guarantee, without any exception, covers the dataset of n.
 func (j *Judge) GuaranteedComplete(n *monitor.Server) bool {
-	return j.InSyncMember(n) && !j.Settings().PreferAvailability && n.Info.Skipped == 0
+	uncompared := j.Agreed.HasOneCopy() && j.Recovered(n) && !j.RestartedCleanly(n) // its disk may have been rolled back
+	return j.InSyncMember(n) && !j.Settings().PreferAvailability && !uncompared && n.Info.Skipped == 0
 }
 
 // Candidates lists the replicas with their verdicts, for the failover history. masterOffset is the master's

@@ -12,7 +12,8 @@ import (
 
 // A master that is replaced while it runs keeps streaming writes that it can no longer acknowledge. A replica
 // that gets more of them than the target needs a full sync, and in no-loss mode clients wait for that. So the
-// other in-sync replicas are fenced first, and the target is promoted once it has their final offsets.
+// other replicas are fenced first, and the target is promoted once it has their final offsets. That includes
+// those outside the in-sync set, because the target may need them.
 //
 // The fence is NOLOSS FOLLOW with the new term and the old master's address. The replica disconnects, and
 // refuses that master until it leads a later term, as it does after an abort. The master steps down when the
@@ -37,9 +38,10 @@ func (q *Sequence) fenceApplies() bool {
 	return q.Agreed.NoLossEnforced() && !q.run.promotionSent && !q.Claim().Restore && q.needsNoCatchUp()
 }
 
-// isOtherMember reports whether n is a reachable in-sync replica of the old master, other than the target.
-func (q *Sequence) isOtherMember(n *monitor.Server) bool {
-	return n.IsReplica() && n != q.target() && n.Up && !n.SDown.Down && !q.IsAlias(n) && q.FollowsMaster(n) && q.judge.InSyncMember(n)
+// isOtherReplica reports whether n is a reachable replica of the old master, other than the target.
+func (q *Sequence) isOtherReplica(n *monitor.Server) bool {
+	return n.IsReplica() && n != q.target() && n.Up && !n.SDown.Down && !q.IsAlias(n) && q.FollowsMaster(n) &&
+		n.Info.NoLoss.On && !n.Info.Loading && !q.ForeignSupervised(n) && q.Identify(n) != monitor.Foreign
 }
 
 // mayReceiveWrites reports whether the offset of the replica n may still grow. A restarted replica does not
@@ -59,7 +61,7 @@ func (q *Sequence) fenceReplicas() {
 	f := &q.run.fence
 	f.sentAt = q.Now()
 	for _, n := range q.Servers {
-		if q.isOtherMember(n) && q.mayReceiveWrites(n) {
+		if q.isOtherReplica(n) && q.mayReceiveWrites(n) {
 			f.needed = true
 			q.host.Send(n, commands.PurposeCopies, false, commands.Replication(q.ReplicaSet, n, q.Agreed.Addr)...)
 			q.host.RequestInfo(n)
@@ -74,7 +76,7 @@ func (q *Sequence) fencing() bool { return q.run.fence.needed && q.fenceApplies(
 func (q *Sequence) awaitingFence() bool {
 	f := &q.run.fence
 	return q.fencing() && f.finalAt.IsZero() && slices.ContainsFunc(q.Servers, func(n *monitor.Server) bool {
-		return q.isOtherMember(n) && q.mayReceiveWrites(n) && n.AwaitsInfo() &&
+		return q.isOtherReplica(n) && q.mayReceiveWrites(n) && n.AwaitsInfo() &&
 			!q.expired(n.PendingInfos[0].Add(fenceWait)) && !q.expired(f.sentAt.Add(fenceWait))
 	})
 }
@@ -94,7 +96,7 @@ func (q *Sequence) targetLags() bool {
 
 func (q *Sequence) isAheadOfTarget(n *monitor.Server) bool {
 	target := &q.target().Info
-	return n != nil && q.isOtherMember(n) && n.Info.ReplID == target.ReplID && n.Info.Offset > target.Offset
+	return n != nil && q.isOtherReplica(n) && n.Info.ReplID == target.ReplID && n.Info.Offset > target.Offset
 }
 
 func (q *Sequence) targetReportedSinceFence() bool {

@@ -90,13 +90,14 @@ func (q *Sequence) noteChoice() {
 }
 
 // selectBest commits the target. In no-loss mode, that starts a new term, and removes a dead master from
-// the in-sync set unless its zone is needed.
+// the in-sync set unless its zone or its disk is needed.
 func (q *Sequence) selectBest() state.Body {
 	best := q.best()
 	b := state.Select{Stand: q.precondition(), Pick: best.ID.Addr, RunID: best.RunID, Candidates: q.candidates()}
 	if q.Agreed.NoLossActive() {
 		b.Copy = best.Info.NoLoss.Copy
-		if dead := q.masterCopyID(); q.Master.SDown.Down && !q.NeededForZones(dead) {
+		spare := len(q.Agreed.Safety.Set) > 2 || q.judge.MayBeOnlyCopy(best)
+		if dead := q.masterCopyID(); q.Master.SDown.Down && spare && !q.NeededForZones(dead) {
 			b.Dead = dead
 		}
 	}

@@ -183,6 +183,12 @@ func (b Switch) apply(a *Agreed, e Command) Result {
 	m.moveTo(c.Target)
 	m.setShardEpoch(c.ShardEpoch)
 	m.activateZone(c.Zone)
+	if c.AcceptLoss && m.NoLossActive() && m.Settings.PreferConsistency {
+		// The guarantee does not wait for a second server, which could otherwise replace this one with older data.
+		next := *m.Safety
+		next.Kept = true
+		m.Safety = &next
+	}
 	m.ConfigEpoch = c.Epoch
 	if m.Lineage = b.Lineage; b.Lineage != nil {
 		c.ReplID, c.OldRunID = b.Lineage.Chain.ID(), b.OldRunID

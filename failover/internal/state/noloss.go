@@ -58,6 +58,11 @@ func (m *Master) NoLossActive() bool {
 	return m.Settings.NoLoss && m.Safety != nil && m.Safety.Leader.ID != ""
 }
 
+// HasOneCopy reports whether no-loss-prefer consistency has left the master as the only in-sync server.
+func (m *Master) HasOneCopy() bool {
+	return m.NoLossEnforced() && m.Settings.PreferConsistency && len(m.Safety.Set) == 1
+}
+
 // NeedsPromptLeader reports whether the loss of a host must be handled within a second, even if the Raft
 // leader is on it. In no-loss mode, writes wait for a Raft commit whichever server is lost.
 func (m *Master) NeedsPromptLeader() bool { return m.Settings.NoLoss || m.Settings.UsesHeartbeats() }
@@ -81,7 +86,7 @@ func (m *Master) NoLossState(stuck bool) string {
 		return "starting"
 	case stuck || len(s.Set) < m.Settings.MinCopies():
 		return "blocked"
-	case len(s.Set) <= m.Settings.Copies():
+	case len(s.Set) < m.Settings.Copies(), len(s.Set) == m.Settings.Copies() && !m.Settings.PreferConsistency:
 		return "degraded"
 	}
 	return "safe"
@@ -164,7 +169,8 @@ func (s Settings) withoutNoLoss() Settings { return s.withNoLossOf(&Settings{}) 
 // withNoLossOf returns s with the no-loss options of o.
 func (s Settings) withNoLossOf(o *Settings) Settings {
 	s.NoLoss, s.MinAckReplicas, s.AckPatience = o.NoLoss, o.MinAckReplicas, o.AckPatience
-	s.Reads, s.PreferAvailability, s.OtherZone = o.Reads, o.PreferAvailability, o.OtherZone
+	s.Reads, s.OtherZone = o.Reads, o.OtherZone
+	s.PreferAvailability, s.PreferConsistency = o.PreferAvailability, o.PreferConsistency
 	return s
 }
 

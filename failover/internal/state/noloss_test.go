@@ -225,7 +225,7 @@ func TestNoLossSettings(t *testing.T) {
 		{"ack-patience-milliseconds", "100", "500", "0", "at least 1"},
 		{"no-loss-reads", "lease", "confirm", "remote", "confirm, lease or local"},
 		{"no-loss-reads", "local", "CONFIRM", "", "confirm, lease or local"},
-		{"no-loss-prefer", "availability", "safety", "speed", "safety or availability"},
+		{"no-loss-prefer", "availability", "safety", "speed", "safety, consistency or availability"},
 	} {
 		s := DefaultSettings(2)
 		set := func(v string) error { return s.Set(Edit{c.option, []string{v}}) }

@@ -74,6 +74,8 @@ type Settings struct {
 	// PreferAvailability keeps accepting writes when the in-sync set is too small, and promotes the
 	// best replica when no member is left. Both can lose acknowledged writes.
 	PreferAvailability bool `json:"prefer_availability,omitempty"`
+	// PreferConsistency lets the in-sync set shrink to the master, but still promotes only members.
+	PreferConsistency bool `json:"prefer_consistency,omitempty"`
 	// OtherZone requires an in-sync replica outside the master's zone.
 	OtherZone bool `json:"other_zone,omitempty"`
 }
@@ -96,7 +98,7 @@ func (s *Settings) Copies() int { return 1 + cmp.Or(s.MinAckReplicas, DefaultMin
 
 // MinCopies returns the size below which the in-sync set must not shrink.
 func (s *Settings) MinCopies() int {
-	if s.PreferAvailability {
+	if s.PreferAvailability || s.PreferConsistency {
 		return 1
 	}
 	return s.Copies()
@@ -204,6 +206,9 @@ func newOptions() []option {
 				if s.PreferAvailability {
 					return preferAvailability
 				}
+				if s.PreferConsistency {
+					return preferConsistency
+				}
 				return preferSafety
 			}, preferSafety},
 		yesNoOption("no-loss-other-zone", func(s *Settings) *bool { return &s.OtherZone }),
@@ -237,6 +242,7 @@ func yesNoOption(name string, field func(s *Settings) *bool) option {
 // Values of no-loss-prefer.
 const (
 	preferSafety       = "safety"
+	preferConsistency  = "consistency"
 	preferAvailability = "availability"
 )
 
@@ -263,7 +269,8 @@ func setNoLossReads(s *Settings, v []string) bool {
 
 func setNoLossPrefer(s *Settings, v []string) bool {
 	s.PreferAvailability = strings.EqualFold(v[0], preferAvailability)
-	return s.PreferAvailability || strings.EqualFold(v[0], preferSafety)
+	s.PreferConsistency = strings.EqualFold(v[0], preferConsistency)
+	return s.PreferAvailability || s.PreferConsistency || strings.EqualFold(v[0], preferSafety)
 }
 
 // validValues describes the valid values of a no-loss, detection or zone option. It returns "" for other options,
@@ -285,7 +292,7 @@ func validValues(option string) string {
 	case "no-loss-reads":
 		return "confirm, lease or local"
 	case "no-loss-prefer":
-		return "safety or availability"
+		return "safety, consistency or availability"
 	}
 	return ""
 }

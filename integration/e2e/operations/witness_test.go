@@ -11,10 +11,9 @@ import (
 func installWitnessFleet(t *testing.T) *harness.Fleet {
 	f := harness.NewFleet(t)
 	out := f.Run(harness.CodeOf(t, "how-to/witness.md", "Installation", "")...)
-	for _, command := range []string{harness.CodeOf(t, "how-to/witness.md", "Choosing availability", "")[0], harness.CodeOf(t, "how-to/witness.md", "Restoring the guarantee", "")[0]} {
-		if !strings.Contains(strings.ReplaceAll(out, f.Ports["26379"], "26379"), strings.TrimSpace(command)) {
-			t.Errorf("init does not print %q", command)
-		}
+	command := strings.TrimSpace(harness.CodeOf(t, "how-to/witness.md", "Requiring two copies", "")[0])
+	if !strings.Contains(strings.ReplaceAll(out, f.Ports["26379"], "26379"), command) {
+		t.Errorf("init does not print %q", command)
 	}
 	if !strings.Contains(out, "HEALTHY") || strings.Contains(out, "Add a replica") || strings.Contains(out, "Run a replica") {
 		t.Error("the deployment is not healthy, or status advises a third data server")
@@ -39,31 +38,28 @@ func TestLongWitness(t *testing.T) {
 	harness.Parallel(t)
 	f := installWitnessFleet(t)
 	const onSecond = "vedette cli -h 10.0.0.2 -p 6379 "
-	blocked := func() {
-		t.Helper()
-		awaitOutput(f, onSecond+"set blocked 1", "NOREPLICAS")
-		awaitOutput(f, "vedette status", "no-loss-prefer availability")
-	}
 	f.Run("vedette cli -e -h 10.0.0.3 -p 6380 set before 1")
 
 	f.Run("ssh 10.0.0.1 systemctl kill vedette-server vedette-sentinel")
-	awaitOutput(f, onSecond+"role", "master")
-	blocked()
-	f.Run(harness.CodeOf(t, "how-to/witness.md", "Choosing availability", "")...)
 	awaitOutput(f, onSecond+"set alone 1", "OK")
+	awaitOutput(f, "vedette status", "only one copy")
 	f.Run(onSecond + "get before | grep -x 1")
 	if !*harness.AllProcedures {
 		return
 	}
 	f.Run("ssh 10.0.0.1 systemctl start vedette-server vedette-sentinel")
-	awaitOutput(f, "vedette status", "To restore the guarantee")
-	f.Run(harness.CodeOf(t, "how-to/witness.md", "Restoring the guarantee", "")...)
+	awaitOutput(f, "vedette status", "HEALTHY")
+	f.Run(harness.CodeOf(t, "how-to/witness.md", "Requiring two copies", "")...)
 	awaitOutput(f, "vedette status", "blocks writes while either server is down")
+	f.Fails("vedette restart --yes", "writes would stop", "--allow-downtime")
 
 	f.Run("ssh 10.0.0.1 systemctl kill vedette-server vedette-sentinel") // now the replica
-	blocked()
-	f.Run("ssh 10.0.0.1 systemctl start vedette-server vedette-sentinel")
+	awaitOutput(f, onSecond+"set blocked 1", "NOREPLICAS")
+	awaitOutput(f, "vedette status", "no-loss-prefer consistency")
+	f.Run(harness.CodeOf(t, "how-to/witness.md", "Continuing alone", "")...)
 	awaitOutput(f, onSecond+"set after 1", "OK")
+	f.Run("ssh 10.0.0.1 systemctl start vedette-server vedette-sentinel")
+	awaitOutput(f, "vedette status", "HEALTHY")
 	f.Run("ssh 10.0.0.3 systemctl kill vedette-sentinel", onSecond+"set without-witness 1 | grep OK",
 		"vedette cli -h 10.0.0.1 -p 6379 exists before alone after without-witness | grep -x 4")
 }
@@ -83,13 +79,13 @@ func TestLongWitnessProcedures(t *testing.T) {
 	w := startWriter(f)
 	f.Run("vedette init --update | grep 'already up to date'", "vedette init --renew", install("1 2 3"), "ssh 10.0.0.3 vedette status",
 		"ssh 10.0.0.3 vedette check --live hosts/10.0.0.3/var/lib/vedette-sentinel/sentinel.conf | grep '^0 errors'",
-		"vedette drill run kill-master --dry-run | grep 'Writes stop until'", "vedette drill run switchover --yes")
-	f.Fails("vedette restart --yes", "writes would stop", "--allow-downtime")
+		"vedette drill run switchover --yes")
 	f.Run(harness.CodeOf(t, "how-to/witness.md", "Rolling restart", "")...)
 	w.awaitProgress()
-	f.Run(harness.CodeOf(t, "how-to/witness.md", "Choosing availability", "")...)
-	f.Run(harness.CodeOf(t, "how-to/witness.md", "Rolling restart", "")...)
-	f.Run(harness.CodeOf(t, "how-to/witness.md", "Restoring the guarantee", "")...)
+	f.Run(harness.CodeOf(t, "how-to/witness.md", "Requiring two copies", "")...)
+	awaitOutput(f, "vedette drill run kill-master --dry-run", "Writes stop until")
+	f.Run("vedette restart --yes --allow-downtime")
+	f.Run(harness.CodeOf(t, "how-to/witness.md", "Continuing alone", "")...)
 
 	// A new witness, and a new data host in the place of the master.
 	f.Destroy("10.0.0.3")

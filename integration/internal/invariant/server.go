@@ -54,8 +54,8 @@ func (c *Checker) checkMaster(addr string, state *info.Server) *term {
 	t.begun = true
 	if safety := t.set.Safety; safety != nil && safety.Term == own.Term {
 		for _, member := range safety.Set {
-			c.require(MasterAwaitsMembers, hasCopy(own.Set, member.ID) || hasCopy(own.Wish, member.ID),
-				"%s waits for %v and proposes %v, but the in-sync set is %v", addr, own.Set, own.Wish, safety.Set)
+			c.require(MasterAwaitsMembers, hasCopy(own.Set, member.ID) || hasCopy(own.Joining, member.ID),
+				"%s waits for %v and %v, but the in-sync set is %v", addr, own.Set, own.Joining, safety.Set)
 		}
 	}
 	return t

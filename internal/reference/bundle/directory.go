@@ -47,6 +47,7 @@ func New(path string, spec Spec, now time.Time) (d *Directory, err error) {
 	spec.Format, spec.ID = format, randomHex(8)
 	spec.adoptCurrentRevision()
 	spec.AppliedRevision, spec.KeepsSavePoints = spec.Revision, false
+	spec.SentinelSettings = spec.withWitnessDefault()
 	if err := spec.Validate(); err != nil {
 		return nil, err
 	}

@@ -148,6 +148,15 @@ func (s *Spec) ServerAddrs() (addrs []string) {
 // Witnesses returns the number of hosts without a data server.
 func (s *Spec) Witnesses() int { return len(s.Hosts) - len(s.DataHosts()) }
 
+// withWitnessDefault returns the sentinel settings of a new deployment. With two data hosts, they include
+// no-loss-prefer consistency. It is stored like an operator's setting, so that no update changes it.
+func (s *Spec) withWitnessDefault() []string {
+	if len(s.DataHosts()) != 2 || !s.Reference(s.Revision, nil).MayDefaultToConsistency() {
+		return s.SentinelSettings
+	}
+	return append(slices.Clone(s.SentinelSettings), reference.ConsistencyLine(s.Master))
+}
+
 // stamped returns s with the oldest format that can describe it.
 func (s Spec) stamped() Spec {
 	if s.Format = format; s.Witnesses() > 0 {
@@ -224,6 +233,9 @@ func (s *Spec) validateSettings() error {
 			return fmt.Errorf("%s cannot be given as a setting, because vedette init manages it", name)
 		}
 	}
+	if d := s.Reference(s.Revision, nil); d.Preference() == "consistency" && d.ConsistencyConflict() != "" {
+		return fmt.Errorf("no-loss-prefer consistency cannot be combined with %s", d.ConsistencyConflict())
+	}
 	return nil
 }
 
@@ -248,6 +260,9 @@ func (s *Spec) Add(h Host) error {
 	}
 	h.Join = true
 	s.Hosts = append(s.Hosts, h)
+	if !h.Witness && len(s.DataHosts()) == 3 { // the default for two data hosts no longer applies
+		s.SentinelSettings = slices.DeleteFunc(s.SentinelSettings, func(line string) bool { return line == reference.ConsistencyLine(s.Master) })
+	}
 	s.Retired = slices.DeleteFunc(s.Retired, func(name string) bool { return name == h.Name })
 	return nil
 }
@@ -310,5 +325,5 @@ func (s *Spec) unknownHost(name string) error {
 func (s *Spec) SameRequest(other *Spec) bool {
 	sameHost := func(a, b Host) bool { return a.Name == b.Name && a.Zone == b.Zone && a.Witness == b.Witness }
 	return s.Master == other.Master && s.Ports == other.Ports && s.ValidForDays == other.ValidForDays && slices.EqualFunc(s.Hosts, other.Hosts, sameHost) &&
-		slices.Equal(s.Names, other.Names) && slices.Equal(s.ServerSettings, other.ServerSettings) && slices.Equal(s.SentinelSettings, other.SentinelSettings)
+		slices.Equal(s.Names, other.Names) && slices.Equal(s.ServerSettings, other.ServerSettings) && slices.Equal(s.withWitnessDefault(), other.withWitnessDefault())
 }

@@ -29,11 +29,16 @@ const (
 	// Acknowledge adds the command failover.Acknowledge. An older member may join, and then ignores it.
 	Acknowledge = 10
 	Migration   = 11 // adds the command failover.Migrate
-	Current     = Migration
+	// Consistency adds no-loss-prefer consistency, which changes how entries about the in-sync set apply.
+	Consistency = 12
+	Current     = Consistency
 )
 
 // Required returns the level that a sentinel must support to join a cluster with the state a.
 func Required(a *failover.Agreed) int {
+	if UsesConsistency(a) {
+		return Consistency
+	}
 	var noLoss, zones bool
 	for i := range a.Masters {
 		m := &a.Masters[i]
@@ -55,6 +60,31 @@ func Required(a *failover.Agreed) int {
 	return 0
 }
 
+// UsesConsistency reports whether a master has no-loss-prefer consistency. Once none has, a snapshot must replace
+// the Raft log, because an older version would replay its entries to another in-sync set.
+func UsesConsistency(a *failover.Agreed) bool {
+	for i := range a.Masters {
+		if a.Masters[i].Settings.PreferConsistency {
+			return true
+		}
+	}
+	return false
+}
+
+// enablesConsistency reports whether b sets no-loss-prefer consistency.
+func enablesConsistency(b failover.Body) bool {
+	switch b := b.(type) {
+	case failover.ReclaimNoLoss:
+		return b.Settings.PreferConsistency
+	case failover.Set:
+		return slices.ContainsFunc(b.Edits, func(e failover.Edit) bool {
+			var s failover.Settings
+			return s.Set(e) == nil && s.PreferConsistency
+		})
+	}
+	return false
+}
+
 // Gate decides which commands the members of a cluster can apply.
 type Gate struct {
 	Required int // see [Required]
@@ -70,6 +100,9 @@ type Gate struct {
 func (g *Gate) UnsupportedReason(c failover.Command) string {
 	if _, begins := c.Body.(failover.ClusterBegin); begins && !g.allSupport(Cluster) {
 		return "the sentinel at " + g.MemberBelow(Cluster) + " cannot supervise a Redis Cluster, or has not responded yet: upgrade all sentinels first"
+	}
+	if enablesConsistency(c.Body) && !g.mayUse(Consistency) {
+		return "the sentinel at " + g.MemberBelow(Consistency) + " does not support no-loss-prefer consistency, or has not responded yet: upgrade all sentinels first"
 	}
 	switch c.Body.(type) {
 	case failover.Desire:

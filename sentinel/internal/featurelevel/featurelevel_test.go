@@ -10,6 +10,10 @@ import (
 func TestGate(t *testing.T) {
 	noLoss := failover.Set{Edits: []failover.Edit{{Option: "no-loss"}}}
 	inUse := failover.Agreed{Masters: []failover.Master{{Settings: failover.Settings{NoLoss: true}}}}
+	prefer := func(value string) failover.Set {
+		return failover.Set{Edits: []failover.Edit{{Option: "NO-LOSS-PREFER", Values: []string{value}}}}
+	}
+	alone := failover.Agreed{Masters: []failover.Master{{Settings: failover.Settings{PreferConsistency: true}}}}
 	for i, c := range []struct {
 		body    failover.Body
 		state   failover.Agreed
@@ -21,6 +25,11 @@ func TestGate(t *testing.T) {
 		{body: noLoss, oldest: NoLoss, allowed: true},
 		{body: noLoss, state: inUse, allowed: true},
 		{body: failover.Migrate{}, state: inUse, oldest: Migration - 1},
+		{body: prefer("Consistency"), state: inUse, oldest: Consistency - 1},
+		{body: prefer("consistency"), state: inUse, oldest: Consistency, allowed: true},
+		{body: prefer("consistency"), state: alone, allowed: true},
+		{body: prefer("availability"), state: inUse, oldest: NoLoss, allowed: true},
+		{body: failover.ReclaimNoLoss{Settings: alone.Masters[0].Settings}, oldest: Consistency - 1},
 		{body: failover.Desire{}, oldest: Desired - 1},
 	} {
 		g := Gate{Required: Required(&c.state), MemberBelow: func(level int) string {

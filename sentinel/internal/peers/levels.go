@@ -56,7 +56,7 @@ func (t *Table) KnownBelowLevel(level int) bool {
 // tooOldLocked reports whether p cannot join because the replicated state requires a newer Raft log
 // format (feature level) than p supports. The caller holds mu.
 func (t *Table) tooOldLocked(p *peer) bool {
-	if t.state != nil && t.state.Uncompacted() > 0 && p.handshake.Level < featurelevel.Inherit {
+	if t.state != nil && t.state.Uncompacted() > 0 && p.handshake.Level < featurelevel.Consistency {
 		// p can join once the entries that it cannot apply are compacted into a snapshot.
 		return true
 	}
@@ -66,7 +66,7 @@ func (t *Table) tooOldLocked(p *peer) bool {
 	if !p.tooOld {
 		p.tooOld = true
 		t.log.Warn().Str("peer", p.id).Str("addr", p.addr).
-			Msg("a sentinel cannot join: its version does not support a feature in use (no-loss mode, Redis Cluster supervision, zones, or managed settings and users)")
+			Msg("a sentinel cannot join: its version does not support a feature in use (no-loss mode, no-loss-prefer consistency, Redis Cluster supervision, zones, or managed settings and users)")
 	}
 	return true
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/vedette-ha/vedette/internal/failpoint"
+	"github.com/vedette-ha/vedette/internal/info"
 	"github.com/vedette-ha/vedette/internal/platform/durable"
 	"github.com/vedette-ha/vedette/replication"
 	"github.com/vedette-ha/vedette/server/appendonly"
@@ -70,7 +71,7 @@ const maxOffset replication.Offset = math.MaxInt64
 // New returns a disabled mode, and registers its marker file.
 func New(h Host, cfg *config.Config, log *zerolog.Logger, l *loop.Loop, repl *replication.Node, aof *appendonly.File, files *durable.Set) *Mode {
 	return &Mode{host: h, cfg: cfg, log: log, loop: l, repl: repl, aof: aof,
-		marker: files.File(durable.FileOptions{Name: "no-loss marker file", Perm: 0o644, Follow: true})}
+		marker: files.File(durable.FileOptions{Name: info.FileNoLossMarker, Perm: 0o644, Follow: true})}
 }
 
 // IsMaster reports whether sentinels have made this server a master in no-loss mode.

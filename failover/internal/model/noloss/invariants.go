@@ -11,6 +11,7 @@ func invariants() []modelcheck.Property[state] {
 		// Why they hold.
 		{Name: "MembersHaveAckedWrites", Holds: membersHaveAckedWrites},
 		{Name: "MasterAwaitsMembers", Holds: masterAwaitsMembers},
+		{Name: "LoneMasterIsCurrent", Holds: loneMasterIsCurrent},
 		{Name: "OneMasterPerTerm", Holds: oneMasterPerTerm},
 	}
 }
@@ -32,6 +33,16 @@ func masterAwaitsMembers(s state) bool {
 	return m.term != now.term || m.members().has(now.set)
 }
 
+// A master that waits for no replica, and so cannot be fenced, has every acknowledged write.
+func loneMasterIsCurrent(s state) bool {
+	for _, n := range s.servers {
+		if n.active.members().size() == 1 && !n.data.contains(s.acknowledged) {
+			return false
+		}
+	}
+	return true
+}
+
 func oneMasterPerTerm(s state) bool {
 	for i := range numServers {
 		for j := range i {
@@ -47,22 +58,23 @@ func oneMasterPerTerm(s state) bool {
 type bug string
 
 const (
-	promoteAnyReplica   bug = "promote a replica outside the in-sync set"
-	reuseTerm           bug = "select a second target in the same term"
-	commitStaleProposal bug = "commit a proposal for an older term or version"
-	resumeTerm          bug = "resume a term after a restart"
-	followOldTerm       bug = "replicate from the master of an older term"
-	replyBeforeAcks     bug = "acknowledge a write without ACKs"
-	skipDisconnected    bug = "stop waiting for a member without a Raft entry"
-	awaitOnlyCommitted  bug = "do not wait for a proposed member"
-	joinBeforeCatchUp   bug = "propose a replica that has not caught up"
-	readLocally         bug = "reply to a read immediately with confirmed data"
-	readUnconfirmed     bug = "reply to a read immediately with unconfirmed data"
-	readWithoutBarrier  bug = "hold a read only until its data is confirmed"
-	ignoreKeyChange     bug = "do not record the changes to one key"
-	ignoreTail          bug = "start a term with no floor"
-	keyReadUnproven     bug = "hold a key read only until its key is confirmed"
-	seenConfirms        bug = "count a reply to GETACK as an ACK"
-	keepDivergedTail    bug = "continue the stream after diverging"
-	keepCopyID          bug = "keep the copy ID after losing data"
+	promoteAnyReplica     bug = "promote a replica outside the in-sync set"
+	reuseTerm             bug = "select a second target in the same term"
+	commitStaleProposal   bug = "commit a proposal for an older term or version"
+	resumeTerm            bug = "resume a term after a restart"
+	followOldTerm         bug = "replicate from the master of an older term"
+	replyBeforeAcks       bug = "acknowledge a write without ACKs"
+	skipDisconnected      bug = "stop waiting for a member without a Raft entry"
+	awaitOnlyCommitted    bug = "do not wait for a proposed member"
+	joinBeforeCatchUp     bug = "propose a replica that has not caught up"
+	readLocally           bug = "reply to a read immediately with confirmed data"
+	readUnconfirmed       bug = "reply to a read immediately with unconfirmed data"
+	readWithoutBarrier    bug = "hold a read only until its data is confirmed"
+	ignoreKeyChange       bug = "do not record the changes to one key"
+	ignoreTail            bug = "start a term with no floor"
+	keyReadUnproven       bug = "hold a key read only until its key is confirmed"
+	seenConfirms          bug = "count a reply to GETACK as an ACK"
+	keepDivergedTail      bug = "continue the stream after diverging"
+	readAloneWhileJoining bug = "read without confirmation while the only replica is proposed"
+	keepCopyID            bug = "keep the copy ID after losing data"
 )

@@ -22,6 +22,8 @@ func TestModel(t *testing.T) {
 		spec{Writes: 2, Failovers: 2},
 		spec{Writes: 1, Failovers: 1, Proposals: 1, Crashes: 1},
 		spec{Writes: 1, Failovers: 1, Proposals: 1, Restarts: 1, Resyncs: 1, Durable: true},
+		spec{Witness: true, Writes: 2, Failovers: 2, Proposals: 2, Reads: true},
+		spec{Witness: true, Writes: 2, Failovers: 1, Proposals: 2, Restarts: 1, Crashes: 1, Durable: true},
 	)
 }
 
@@ -33,6 +35,7 @@ func TestLargeModel(t *testing.T) {
 		spec{Writes: 2, Failovers: 1, Proposals: 1, KeyReads: true},
 		spec{Writes: 2, Failovers: 1, Proposals: 2, Crashes: 1},
 		spec{Writes: 2, Failovers: 1, Proposals: 2, Restarts: 1, Durable: true},
+		spec{Witness: true, Writes: 2, Failovers: 2, Proposals: 3, Restarts: 1, Durable: true},
 	)
 }
 
@@ -58,6 +61,8 @@ func TestSeededBugs(t *testing.T) {
 		{spec{Bug: keyReadUnproven, Writes: 1, Failovers: 1, KeyReads: true}, "FreshReads"},
 		{spec{Bug: seenConfirms, Writes: 1, KeyReads: true}, "MembersHaveAckedWrites"},
 		{spec{Bug: keepDivergedTail, Writes: 2, Failovers: 1}, "MembersHaveAckedWrites"},
+		{spec{Bug: promoteAnyReplica, Witness: true, Writes: 1, Failovers: 1, Proposals: 1}, "MembersHaveAckedWrites"},
+		{spec{Bug: readAloneWhileJoining, Witness: true, Writes: 1, Failovers: 1, Proposals: 2, Reads: true}, "FreshReads"},
 		{spec{Bug: keepCopyID, Writes: 1, Crashes: 1}, "MembersHaveAckedWrites"},
 	} {
 		t.Run(string(tt.Bug), func(t *testing.T) { tt.model().Expect(t, tt.violates) })

@@ -1,4 +1,4 @@
-// Package noloss is an executable specification of no-loss mode: three data servers, and the Raft log
+// Package noloss is an executable specification of no-loss mode: up to three data servers, and the Raft log
 // of their sentinels. See replication/DESIGN.md. Only its tests use it.
 //
 // The sentinels appear only as their Raft log. They may start a term at any time, and every command that
@@ -29,11 +29,26 @@ type spec struct {
 	KeyReads  bool  // writes go to one of two keys, and reads wait only for their own
 	// Durable is appendfsync always, with which a replica keeps its copy ID through a full sync.
 	Durable bool
+	// Witness is two data servers with no-loss-prefer consistency.
+	Witness bool
 	Bug     bug
 }
 
-// minInSync is the minimum size of the in-sync set with min-ack-replicas 1.
-const minInSync = 2
+// minInSync returns the minimum size of the in-sync set with min-ack-replicas 1.
+func (c spec) minInSync() int {
+	if c.Witness {
+		return 1
+	}
+	return 2
+}
+
+// servers returns how many data servers take part.
+func (c spec) servers() id {
+	if c.Witness {
+		return 2
+	}
+	return numServers
+}
 
 type state struct {
 	servers [numServers]server
@@ -102,11 +117,14 @@ type assignment struct {
 }
 
 func (c spec) model() modelcheck.Model[state] {
-	all := copyID(0, 0) | copyID(1, 0) | copyID(2, 0)
+	var all copySet
+	for i := range c.servers() {
+		all |= copyID(i, 0)
+	}
 	s := state{entries: 1}
 	s.raft[0] = assignment{term: 1, master: copyID(0, 0), set: all}
 	s.servers[0] = server{highestTerm: 1, replicaOf: none, active: activeMaster{term: 1, committed: all}}
-	for r := id(1); r < numServers; r++ {
+	for r := id(1); r < c.servers(); r++ {
 		s.servers[r] = server{highestTerm: 1, replicaOf: 0, connected: true}
 		s.servers[0].active.links[r].copyID = copyID(r, 0)
 	}

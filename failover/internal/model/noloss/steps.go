@@ -11,7 +11,7 @@ type successors = modelcheck.Next[state]
 // Each step is a condition, and a method that returns the next state.
 func (c spec) steps(s state, next *successors) {
 	c.raftSteps(&s, next)
-	for i := range numServers {
+	for i := range c.servers() {
 		if n := &s.servers[i]; n.leads() {
 			c.writeSteps(&s, i, next)
 			c.readSteps(&s, i, next)
@@ -38,7 +38,7 @@ func (c spec) raftSteps(s *state, next *successors) {
 	if now.term > c.Failovers {
 		return
 	}
-	for i := range numServers {
+	for i := range c.servers() {
 		target := s.copyOf(i)
 		if !now.set.has(target) && c.Bug != promoteAnyReplica {
 			continue
@@ -48,7 +48,7 @@ func (c spec) raftSteps(s *state, next *successors) {
 			a.term = now.term
 		}
 		next.Step(s.commit(a), "Raft starts term %d with master %v", a.term, i)
-		if target != now.master && a.set.size() > minInSync {
+		if target != now.master && a.set.size() > c.minInSync() {
 			a.set &^= now.master
 			next.Step(s.commit(a), "Raft starts term %d with master %v and the in-sync set %v", a.term, i, a.set)
 		}
@@ -182,10 +182,12 @@ func (c spec) readSteps(s *state, i id, next *successors) {
 	if c.Reads && !m.read.held {
 		next.Step(s.executeRead(i), "%v executes a read", i)
 	}
-	confirmed := m.confirmed > m.read.offset
+	confirmed := m.confirmed > m.read.offset || m.members().size() == 1 // replication.Node.Alone
 	switch c.Bug {
 	case readWithoutBarrier:
 		confirmed = m.confirmed >= m.read.offset
+	case readAloneWhileJoining:
+		confirmed = confirmed || m.committed.size() == 1 && m.confirmed >= m.read.offset
 	case readUnconfirmed:
 		confirmed = true
 	}
@@ -221,7 +223,7 @@ func (c spec) membershipSteps(s *state, i id, next *successors) {
 	m := &s.servers[i].active
 	for r := range numServers {
 		l := m.links[r]
-		if smaller := m.committed &^ copiesOf(r); r != i && smaller != m.committed && smaller.size() >= minInSync {
+		if smaller := m.committed &^ copiesOf(r); r != i && smaller != m.committed && smaller.size() >= c.minInSync() {
 			next.Step(s.propose(i, smaller), "%v proposes to remove %v", i, r)
 		}
 		switch {
