@@ -38,5 +38,5 @@ $GO test -timeout 24h ./sentinel/internal/membership -run Model -args -more-faul
 build_release e3a198b vedette-old
 build_release f198edf vedette-no-tunnels
 $MAKE --no-print-directory chaos FAULTS=2000 OLD=bin/vedette-old
-$MAKE --no-print-directory chaos FAULTS=2000 MODE=cluster,supervised
+$MAKE --no-print-directory chaos FAULTS=2000 MODE=witness,cluster,supervised
 $MAKE --no-print-directory chaos FAULTS=1600 MODE=proxy OLD=bin/vedette-no-tunnels

@@ -41,7 +41,7 @@ type options struct {
 
 // mixed reports whether one sentinel of that seed runs the older version.
 func (o options) mixed(mode schedule.Mode, seed uint64) bool {
-	return o.old != "" && !mode.Sharded() && mode != schedule.Proxy && seed%8 == 0
+	return o.old != "" && !mode.Sharded() && mode != schedule.Proxy && mode != schedule.Witness && seed%8 == 0
 }
 
 // olderNodes returns the names of the processes of that seed that run the older version.

@@ -14,7 +14,7 @@ import (
 // reportLimit is how long after recovery a loss may remain unreported: more than one INFO period.
 const reportLimit = 12 * time.Second
 
-// A replicaSet is the topology of one master, two replicas and three sentinels.
+// A replicaSet is the topology of one master, one or two replicas and three sentinels.
 type replicaSet struct {
 	*world
 	master  *node  // the master after the last round of faults
@@ -45,14 +45,14 @@ func (w *replicaSet) masterIP(ctx context.Context) string {
 
 // roles returns the nodes indexed by schedule.Target.
 func (w *replicaSet) roles() []*node {
-	roles := slices.Clone(w.nodes)
+	roles := slices.Concat(w.servers(), make([]*node, schedule.Servers-w.numServers), w.sentinels())
 	roles[schedule.Master], roles[w.master.index] = w.master, roles[schedule.Master]
 	return roles
 }
 
 func (w *replicaSet) beginRound(ctx context.Context) []*node {
 	roles := w.roles()
-	w.logf("ROUND %d: master, replica1, replica2 = %v", w.result.rounds, roles[:schedule.Servers])
+	w.logf("ROUND %d: master and replicas = %v", w.result.rounds, roles[:w.numServers])
 	w.changeSetting(ctx)
 	return roles
 }

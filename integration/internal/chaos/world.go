@@ -124,7 +124,7 @@ func runWorld(ctx context.Context, o options, plan schedule.Plan, restores int) 
 	w := &world{options: o, plan: plan, olderNodes: o.olderNodes(plan.Mode, plan.Seed)}
 	w.deployment, _ = plan.Deployment()
 	w.clients = judge.Timeline{NoLoss: plan.NoLoss, Sharded: plan.Mode.Sharded(), Attempts: map[int]judge.Attempt{}}
-	w.topology, w.numServers, w.warmUp = &replicaSet{world: w}, schedule.Servers, setWarmUp
+	w.topology, w.numServers, w.warmUp = &replicaSet{world: w}, len(plan.Mode.SetServers()), setWarmUp
 	if plan.Mode.Sharded() {
 		w.topology, w.numServers, w.warmUp = &cluster{world: w}, schedule.ClusterServers, clusterWarmUp
 	}

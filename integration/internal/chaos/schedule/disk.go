@@ -15,7 +15,7 @@ func (p Plan) WithDiskRound(filter Filter) Plan {
 	if p.Mode == Proxy {
 		return p
 	}
-	s := source{Rand: rand.New(rand.NewPCG(p.Seed, 4)), servers: []Target{Master, 1, 2}, sentinels: []Target{3, 4, 5}}
+	s := source{Rand: rand.New(rand.NewPCG(p.Seed, 4)), servers: p.Mode.SetServers(), sentinels: []Target{3, 4, 5}}
 	if p.Mode.Sharded() {
 		s.servers = nil
 		for i := range ClusterServers {

@@ -15,16 +15,25 @@ type Mode string
 const (
 	Default    Mode = "default"
 	NoLoss     Mode = "no-loss"
+	Witness    Mode = "witness"    // two servers with no-loss-prefer consistency
 	Cluster    Mode = "cluster"    // without sentinels
 	Supervised Mode = "supervised" // a cluster with sentinels; odd seeds are in no-loss mode
 	Proxy      Mode = "proxy"      // the reference deployment, with clients behind local proxies
 )
 
 // Modes lists all modes.
-func Modes() []Mode { return []Mode{Default, NoLoss, Cluster, Supervised, Proxy} }
+func Modes() []Mode { return []Mode{Default, NoLoss, Witness, Cluster, Supervised, Proxy} }
 
 // Sharded reports whether m runs a Redis Cluster rather than a replica set.
 func (m Mode) Sharded() bool { return m == Cluster || m == Supervised }
+
+// SetServers returns the servers of a mode that is not sharded.
+func (m Mode) SetServers() []Target {
+	if m == Witness {
+		return []Target{Master, 1}
+	}
+	return []Target{Master, 1, 2}
+}
 
 // Persistence is how the servers store their data.
 type Persistence string
@@ -110,6 +119,9 @@ func (s source) millis(low, high int) time.Duration {
 func Generate(seed uint64, mode Mode, filter Filter) Plan {
 	if mode == Proxy {
 		return generateProxy(seed, filter)
+	}
+	if mode == Witness {
+		return generateWitness(seed, filter)
 	}
 	if mode.Sharded() {
 		return generateCluster(seed, mode, filter)

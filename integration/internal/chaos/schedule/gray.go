@@ -17,15 +17,19 @@ func grayKinds() []Kind { return []Kind{HungDisk, Forget} }
 // another is slow, and a firewall forgets connections. The round has a random source of its own, so the
 // other rounds of a seed do not depend on it.
 func (p Plan) WithGrayRound(filter Filter) Plan {
-	if p.Mode != Default && p.Mode != NoLoss {
+	if p.Mode != Default && p.Mode != NoLoss && p.Mode != Witness {
 		return p
 	}
-	s := source{Rand: rand.New(rand.NewPCG(p.Seed, 5)), servers: []Target{Master, 1, 2}, sentinels: []Target{3, 4, 5}}
+	s := source{Rand: rand.New(rand.NewPCG(p.Seed, 5)), servers: p.Mode.SetServers(), sentinels: []Target{3, 4, 5}}
 	hung := []Target{Master, Master, 1, 3}[s.IntN(4)]
+	slow := s.servers[len(s.servers)-1]
+	if slow == hung {
+		slow = Master
+	}
 	near, far := s.sides(s.shuffled(s.nodes())[0])
 	faults := slices.DeleteFunc([]Fault{
 		{Kind: HungDisk, Targets: []Target{hung}, For: s.millis(3000, 7000), FsyncDelay: stutter * time.Duration(s.IntN(2))},
-		{Kind: SlowFsync, Targets: []Target{2}, At: s.millis(0, 1000), For: s.millis(2000, 6000), FsyncDelay: s.millis(100, 300)},
+		{Kind: SlowFsync, Targets: []Target{slow}, At: s.millis(0, 1000), For: s.millis(2000, 6000), FsyncDelay: s.millis(100, 300)},
 		{Kind: Forget, Targets: near, Peers: far, At: s.millis(1000, 3000), For: s.millis(2000, 4000)},
 	}, func(f Fault) bool { return !filter.allows(f.Kind, f.Targets[0]) })
 	if slices.ContainsFunc(faults, func(f Fault) bool { return slices.Contains(grayKinds(), f.Kind) }) {

@@ -42,6 +42,8 @@ func (p Plan) variations() []variation {
 			fmt.Sprintf("sentinel failover-timeout %s %d", MasterName, shortFailoverTimeout.Milliseconds())}},
 		// A partitioned master then still serves reads, so one that reveals an unconfirmed write can be observed.
 		{name: "lease-reads", applies: p.LeaseReads, sentinelLines: []string{"sentinel no-loss-reads " + MasterName + " lease"}},
+		// What vedette init --witness writes.
+		{name: "witness", applies: p.Mode == Witness, sentinelLines: []string{reference.ConsistencyLine(MasterName)}},
 		// The remaining ones cover deployments that vedette init did not write.
 		{name: "asynchronous", applies: !p.NoLoss, without: reference.NoLoss},
 		{name: "default-recovery", applies: p.DefaultRecovery, without: reference.StartupGate | reference.CrashTimeout | reference.FastDetection},
