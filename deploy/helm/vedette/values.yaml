@@ -185,8 +185,8 @@ import:
   source: "" # HOST:PORT of its master, or of one of its sentinels
   existingSecret: "" # its keys become environment variables, such as VEDETTE_SOURCE_PASSWORD
   extraArgs: [] # more flags, such as --import-users; not --replace, which a later Job would repeat
-  resources:
-    requests: {cpu: 100m, memory: 128Mi}
+  resources: # it queues up to 256 MiB of writes, and garbage collection can double that
+    requests: {cpu: 100m, memory: 640Mi}
   terminationGracePeriodSeconds: 10
   nodeSelector: {}
   tolerations: []

@@ -5,13 +5,24 @@ apiVersion: batch/v1
 kind: Job
 metadata:
   {{- /* A Job cannot be changed, so each change makes a new one, which resumes the migration. */}}
-  name: {{ include "vedette.name" $import }}-{{ include "vedette.import.pod" . | sha256sum | trunc 8 }}
+  name: {{ include "vedette.name" $import }}-{{ include "vedette.import.spec" . | sha256sum | trunc 8 }}
   namespace: {{ quote .Release.Namespace }}
   labels:
     {{- include "vedette.labels" $import | nindent 4 }}
 spec:
-  template:
-    {{- include "vedette.import.pod" . | nindent 4 }}
+  {{- include "vedette.import.spec" . | nindent 2 }}
+{{- end }}
+
+{{- define "vedette.import.spec" -}}
+{{- if semverCompare ">=1.26.0-0" .Capabilities.KubeVersion.Version -}}
+podFailurePolicy: # an eviction, a preemption or a lost node is not a failed attempt
+  rules:
+    - action: Ignore
+      onPodConditions:
+        - {type: DisruptionTarget, status: "True"}
+{{- end }}
+template:
+  {{- include "vedette.import.pod" . | nindent 2 }}
 {{- end }}
 
 {{- define "vedette.import.pod" -}}
