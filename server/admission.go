@@ -48,7 +48,7 @@ func (s *Server) conditions(want admission.State) admission.State {
 			admission.ShuttingDown.If(s.shutdown.Pending()) |
 			admission.Unsynced.If(want.Has(admission.Unsynced) && s.repl.NotReady() != "") |
 			admission.Indexing.If(want.Has(admission.Indexing) && s.indexes.Recovering()) |
-			admission.OverLimit.If(want.Has(admission.OverLimit) && s.cfg.MaxMemory > 0 && s.memoryOver() > 0) |
+			admission.OverLimit.If(want.Has(admission.OverLimit) && s.cfg.MaxMemory > 0 && s.memoryOver() > 0 && !s.restores.MayExceedMaxMemory()) |
 			admission.SlotsMoving.If(want.Has(admission.SlotsMoving) && s.cluster != nil && s.cluster.SlotsInTransit())
 	}
 	return state & want

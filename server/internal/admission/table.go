@@ -65,7 +65,7 @@ const (
 	FullSync                      // This replica is receiving its master's dataset
 	Unsynced                      // This master awaits a sentinel, or this replica has diverged or never synchronized
 	Indexing                      // Search indexes are being rebuilt after a load
-	OverLimit                     // Memory usage exceeds maxmemory
+	OverLimit                     // Memory usage exceeds maxmemory; with an eviction policy, the data exceeds it by a quarter
 	FailingOver                   // FAILOVER is running
 	HandingOver                   // A sentinel has paused this master for a planned failover
 	ShuttingDown                  // A shutdown is waiting for replicas or a successor

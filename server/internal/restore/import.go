@@ -8,7 +8,9 @@ import (
 
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/command"
+	"github.com/vedette-ha/vedette/server/config"
 	"github.com/vedette-ha/vedette/server/internal/admission"
+	"github.com/vedette-ha/vedette/server/internal/rescue"
 )
 
 // An import is a client that replicates another server into this master, as `vedette migrate run` does. The
@@ -25,6 +27,11 @@ const (
 	maxMarkerBytes = 64 << 10
 	// failedPrefix is prepended to the marker if a batch was applied in part.
 	failedPrefix = "failed "
+	// firstCopy is part of the marker for as long as the dataset may be this server's own.
+	firstCopy = " first "
+	// maxCacheMemory limits an imported cache, as a multiple of maxmemory. A cache is normally full, only the source
+	// evicts, and the same keys take somewhat more or less memory here.
+	maxCacheMemory = 1.25
 )
 
 var (
@@ -41,6 +48,26 @@ type Importer interface {
 
 // Importing reports whether there is an import marker.
 func (m *Manager) Importing() bool { return m.marker != "" }
+
+func (m *Manager) importsCache() bool {
+	return m.Importing() && m.cfg.MaxMemoryPolicy != config.NoEviction
+}
+
+// MayExceedMaxMemory reports whether an import may continue above maxmemory.
+func (m *Manager) MayExceedMaxMemory() bool {
+	return m.importsCache() && float64(m.host.DatasetMemory()) <= maxCacheMemory*float64(m.cfg.MaxMemory)
+}
+
+// rescueKind returns the kind of rescue file for the current dataset.
+func (m *Manager) rescueKind() rescue.Kind {
+	switch {
+	case !m.Importing():
+		return rescue.Plain
+	case strings.Contains(m.marker, firstCopy):
+		return rescue.Replaced
+	}
+	return rescue.Imported
+}
 
 // MarkerMessage returns the message that makes [Manager.Hear] set the current marker.
 func (m *Manager) MarkerMessage() []byte { return []byte(markerPrefix + m.marker) }

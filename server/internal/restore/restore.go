@@ -74,7 +74,7 @@ var (
 func (m *Manager) beginRestore(u *upload, slots *slot.Set, reply command.Answer) {
 	r := &restore{m: m, state: restoreRescuing, upload: u, slots: slots, reply: reply,
 		log: m.log.With().Str("client", u.client.Identity()).Logger(), may: u.client.CodePermissions(),
-		rescuePath: rescue.Path(m.host.RDBPath(), time.Now()), keepRescue: m.cfg.RescueFiles > 0 && !m.host.IsEmpty()}
+		rescuePath: rescue.Path(m.host.RDBPath(), time.Now(), m.rescueKind()), keepRescue: m.cfg.RescueFiles > 0 && !m.host.IsEmpty()}
 	m.running = r
 	m.repl.BeginRestore()
 	m.host.PauseWrites()
@@ -172,7 +172,11 @@ func (r *restore) checkMemory(multiple float64) error {
 // checkResult returns an error unless the loaded upload may become the dataset.
 func (r *restore) checkResult() error {
 	m := r.m
-	if err := cmp.Or(m.host.Refusal(admission.Restore), m.checkRestoreSlots(r.slots), r.checkMemory(maxRestoredMemory)); err != nil {
+	multiple := maxRestoredMemory
+	if m.importsCache() {
+		multiple = maxCacheMemory
+	}
+	if err := cmp.Or(m.host.Refusal(admission.Restore), m.checkRestoreSlots(r.slots), r.checkMemory(multiple)); err != nil {
 		return err
 	}
 	if r.slots == nil {

@@ -30,7 +30,7 @@ func (m *Manager) beginRescue(bytes int64, done chan<- error) {
 		done <- nil
 		return
 	}
-	path := rescue.Path(m.cfg.RDBPath(), time.Now())
+	path := rescue.Path(m.cfg.RDBPath(), time.Now(), rescue.Plain)
 	m.log.Warn().Int64("bytes", bytes).Str("file", path).Msg("The master lacks writes that this server has: saving a rescue file")
 	m.SaveRescueFile(path, func(err error) {
 		done <- err
