@@ -104,6 +104,7 @@ type of each key. Changes nothing.
     vedette migrate check vedette1:6379 --to redis-7.0
 
 Targets: ` + strings.Join(migration.Targets(), ", ") + `.
+A newer release is treated as the newest of these.
 
 Exit status: 0 no blockers, 1 blockers, 2 the check failed, 3 no blockers but a part could
 not be checked.`,

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/vedette-ha/vedette/internal/frontend"
+	"github.com/vedette-ha/vedette/internal/replyversion"
 )
 
 // handler runs a command: it writes the reply to the session or returns an error, never both.
@@ -20,7 +21,7 @@ type (
 // portCommands builds the sentinel's command table.
 func portCommands() *table {
 	var t *table
-	cmds := frontend.IntrospectionCommands(func() *table { return t })
+	cmds := frontend.IntrospectionCommands(func() *table { return t }, new(replyversion.Latest))
 	t = frontend.NewTable(frontend.RoleSentinel, connectionCommands(), clientCommands(), pubsubCommands(), serverCommands(),
 		sentinelCommands(), aclCommands(), statelessCommands(cmds))
 	return t

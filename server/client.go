@@ -17,7 +17,7 @@ func (s *Server) clientCommands() []command.Row {
 			return nil
 		}},
 		{Name: "CLIENT INFO", Run: func(ctx *command.Ctx) error {
-			ctx.Out.Verbatim("txt", s.sessions.Describe(sessionOf(ctx))+"\n")
+			ctx.Out.Verbatim("txt", s.cfg.ReplyVersion.ClientLine(s.sessions.Describe(sessionOf(ctx)))+"\n")
 			return nil
 		}},
 		{Name: "CLIENT CAPA", Run: func(ctx *command.Ctx) error {

@@ -3,6 +3,7 @@ package server
 import (
 	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/internal/frontend/tracking"
+	"github.com/vedette-ha/vedette/internal/replyversion"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/command"
 	"github.com/vedette-ha/vedette/server/internal/disconnect"
@@ -99,7 +100,10 @@ func cmdHello(ctx *command.Ctx) error {
 
 func (c *session) writeHello() {
 	o, s := &c.out, c.srv
-	zone := s.cfg.AvailabilityZone
+	zone := ""
+	if s.cfg.ReplyVersion.Has(replyversion.Valkey) {
+		zone = s.cfg.AvailabilityZone
+	}
 	o.Map(7 + min(len(zone), 1))
 	o.BulkString("server")
 	o.BulkString("redis")

@@ -9,6 +9,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/internal/info"
 	"github.com/vedette-ha/vedette/internal/lineage"
+	"github.com/vedette-ha/vedette/internal/replyversion"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/internal/text/bit"
 	"github.com/vedette-ha/vedette/server/command"
@@ -37,7 +38,7 @@ func (s *Server) info(requested [][]byte) []byte {
 		{Title: "Errorstats", Append: s.stats.AppendErrors},
 		{Title: "Latencystats", Append: func(b []byte) []byte { return report.LatencyStats(b, s.table, s.cfg.LatencyTrackingPercentiles) }, Extra: true},
 		{Title: "Cluster", Append: s.infoCluster},
-		{Title: "Keyspace", Append: func(b []byte) []byte { return report.Keyspace(b, s.space) }},
+		{Title: "Keyspace", Append: func(b []byte) []byte { return report.Keyspace(b, s.space, s.cfg.ReplyVersion) }},
 	}, requested)
 }
 
@@ -80,6 +81,9 @@ func (s *Server) infoPersistence(b []byte) []byte {
 	}
 	if s.restores.Importing() {
 		b = info.Append(b, "vedette_importing", 1)
+	}
+	if !s.cfg.ReplyVersion.Has(replyversion.Redis88) { // XINFO hides from migrate check what streams need
+		b = info.Append(b, "vedette_min_rdb_version", s.space.RDBVersion())
 	}
 	if s.missing.File != "" {
 		b = info.Append(b, "vedette_started_without", s.missing.File)

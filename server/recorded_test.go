@@ -12,6 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/vedette-ha/vedette/internal/replyversion"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/internal/testsupport/hang"
 	"github.com/vedette-ha/vedette/internal/testsupport/redistest"
@@ -40,7 +41,7 @@ func TestRecordedReplies(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			script := redistest.ReadScript(t, scriptsDir, name)
 			synctest.Test(t, func(t *testing.T) {
-				v := startVirtual(t, func(c *config.Config) { c.EnableDebugCommand = config.ActionYes })
+				v := startVirtual(t, func(c *config.Config) { c.EnableDebugCommand, c.ReplyVersion = config.ActionYes, replyversion.Redis70 })
 				defer v.waitExit()
 				defer v.stop(nil)
 				script.Compare(t, (&scriptClient{v.conn, v.br}).run(t, script))

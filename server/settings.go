@@ -136,6 +136,7 @@ func commandOptions(c *config.Config) command.Options {
 		RDBCompression:    c.RDBCompression,
 		ValkeyFieldTTLs:   c.ValkeyFieldTTLs,
 		HLLSparseMaxBytes: int(c.HLLSparseMaxBytes),
+		ReplyVersion:      c.ReplyVersion,
 		Defaults:          c.Defaults,
 		Limits:            valueLimits(c),
 	}

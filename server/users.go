@@ -176,6 +176,7 @@ func (s *Server) aclEnv(ctx *command.Ctx) *acl.Env {
 	c := sessionOf(ctx)
 	return &acl.Env{
 		Users: s.users, User: c.user, File: s.cfg.ACLFile, Log: &s.log, Out: ctx.Out, Now: time.Now(), Random: rand.Reader,
+		ReplyVersion: s.cfg.ReplyVersion,
 		Request: func(args [][]byte) (acl.Request, error) {
 			r, err := s.table.ACLRequestOf(args)
 			if cmd, _ := s.table.Find(args); err == nil && cmd != nil {

@@ -34,7 +34,7 @@ const (
 		./*/internal/*test ./*/*/internal/*test ./server/persist/aof/frail `
 	// primitives are formats and data structures that know nothing of servers or deployments.
 	primitives packageSet = ` ./internal/text/... ./internal/encoding/... ./internal/resp ./internal/rope ./internal/ordered
-		./internal/slot ./internal/lua ./internal/tunnel ./internal/proxyproto ./internal/failpoint `
+		./internal/slot ./internal/lua ./internal/tunnel ./internal/proxyproto ./internal/replyversion ./internal/failpoint `
 	// storage holds the dataset and serializes it.
 	storage packageSet = ` ./server/keyspace/... ./server/internal/array ./server/search/... ./server/codec ./server/persist/... `
 	// operatorTools act on a deployment from outside.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/vedette-ha/vedette/internal/replyversion"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/internal/text/conf"
 )
@@ -31,6 +32,8 @@ type Env struct {
 	Changed func(u *User)
 	File    string // path of the aclfile, if any
 	Log     *zerolog.Logger
+
+	ReplyVersion replyversion.Version
 }
 
 // fileMode keeps a saved aclfile private, since it contains password hashes.
@@ -158,11 +161,11 @@ func (e *Env) getUser(args [][]byte) error {
 		return nil
 	}
 	p, w := u.p.Load(), e.Out
-	pairs, databases := 3, e.Users.showsDatabases()
+	pairs, databases := 2+e.ReplyVersion.Count(replyversion.Redis62, 1), e.Users.showsDatabases() && e.ReplyVersion.Has(replyversion.Valkey)
 	if databases {
 		pairs++
 	}
-	w.Map(pairs + 3)
+	w.Map(pairs + 2 + e.ReplyVersion.Count(replyversion.Redis70, 1))
 	w.BulkString("flags")
 	flags := p.flags()
 	w.Set(len(flags))
@@ -171,6 +174,10 @@ func (e *Env) getUser(args [][]byte) error {
 	}
 	w.BulkString("passwords")
 	e.strings(p.allPasswords())
+	if !e.ReplyVersion.Has(replyversion.Redis70) {
+		e.patternLists(p.root)
+		return nil
+	}
 	e.selector(p.root, databases)
 	w.BulkString("selectors")
 	w.Array(len(p.others))
@@ -193,6 +200,23 @@ func (e *Env) selector(s *selector, databases bool) {
 	if databases {
 		e.Out.BulkString("databases")
 		e.Out.BulkString(strings.TrimPrefix(s.databases.rule(), "resetdbs"))
+	}
+}
+
+// patternLists is like selector for Redis 6, which lists patterns instead of rules.
+func (e *Env) patternLists(s *selector) {
+	list := func(name string, all bool, patterns []string) {
+		if all {
+			patterns = []string{"*"}
+		}
+		e.Out.BulkString(name)
+		e.strings(patterns)
+	}
+	e.Out.BulkString("commands")
+	e.Out.BulkString(s.commandText())
+	list("keys", s.allKeys, s.keys.Keys())
+	if e.ReplyVersion.Has(replyversion.Redis62) {
+		list("channels", s.allChannels, s.channels.Keys())
 	}
 }
 
@@ -309,7 +333,7 @@ func (e *Env) log(args [][]byte) error {
 
 func (e *Env) entry(l *Entry) {
 	w := e.Out
-	w.Map(10)
+	w.Map(7 + e.ReplyVersion.Count(replyversion.Redis72, 3))
 	w.BulkString("count")
 	w.Int(l.Count)
 	for _, s := range []string{"reason", l.Reason.String(), "context", l.Context, "object", l.Object, "username", l.User} {
@@ -318,7 +342,10 @@ func (e *Env) entry(l *Entry) {
 	w.BulkString("age-seconds")
 	w.Double(float64(e.Now.Sub(l.Updated).Milliseconds()) / 1000)
 	w.BulkString("client-info")
-	w.BulkString(l.Client)
+	w.BulkString(e.ReplyVersion.ClientLine(l.Client))
+	if !e.ReplyVersion.Has(replyversion.Redis72) {
+		return
+	}
 	w.BulkString("entry-id")
 	w.Int(l.ID)
 	w.BulkString("timestamp-created")

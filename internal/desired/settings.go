@@ -83,7 +83,7 @@ func relevantSettings() []relevantSetting {
 		{"databases", always}, {"maxmemory", always}, {"maxmemory-policy", always}, {"notify-keyspace-events", always},
 		{"min-replicas-to-write", always}, {"min-replicas-max-lag", always}, {"timeout", always},
 		{"proto-max-bulk-len", always}, {"client-query-buffer-limit", always}, {"protected-mode", always},
-		{"tls-auth-clients", always}, {"tls-auth-clients-user", always}, {"tls-replication", always},
+		{"tls-auth-clients", always}, {"tls-auth-clients-user", always}, {"tls-replication", always}, {"reply-version", always},
 		{"appendonly", lessDurable("no", "yes")}, {"appendfsync", lessDurable("no", "everysec", "always")},
 		{"save", nil}, {"stop-writes-on-bgsave-error", nil}, {"maxclients", nil}, {"maxmemory-clients", nil},
 		{"client-output-buffer-limit", nil}, {"repl-backlog-size", nil}, {"repl-timeout", nil}, {"busy-reply-threshold", nil},

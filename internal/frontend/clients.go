@@ -2,6 +2,7 @@ package frontend
 
 import (
 	"github.com/vedette-ha/vedette/internal/acl"
+	"github.com/vedette-ha/vedette/internal/replyversion"
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
@@ -21,6 +22,8 @@ type Clients[C comparable] struct {
 
 	// Visible, if set, restricts CLIENT LIST for a caller that may not know other users or their sessions.
 	Visible func(C) bool
+
+	ReplyVersion replyversion.Version // applies to the reply; filters see all fields
 }
 
 // List implements CLIENT LIST [filter ...] for the session me.
@@ -32,7 +35,11 @@ func (cs *Clients[C]) List(o *resp.Writer, me C, args [][]byte) error {
 	var b []byte
 	add := func(c C) {
 		if (cs.Visible == nil || cs.Visible(c)) && s.matches(c) && (c != me || !s.skipMe) {
-			b = append(cs.Line(b, c), '\n')
+			start := len(b)
+			if b = cs.Line(b, c); cs.ReplyVersion != replyversion.Latest {
+				b = append(b[:start], cs.ReplyVersion.ClientLine(string(b[start:]))...)
+			}
+			b = append(b, '\n')
 		}
 	}
 	if s.ids == nil {

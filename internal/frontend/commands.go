@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/vedette-ha/vedette/internal/frontend/commanddocs"
+	"github.com/vedette-ha/vedette/internal/replyversion"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/internal/text/glob"
 )
@@ -18,17 +19,18 @@ type IntrospectionCommand struct {
 }
 
 // IntrospectionCommands returns COMMAND and its subcommands. They call get at execution time to obtain
-// the table.
+// the table, and read *version then.
 //
 // Source: https://redis.io/docs/latest/commands/command/
-func IntrospectionCommands[Run any](get func() *Table[Run]) []IntrospectionCommand {
+func IntrospectionCommands[Run any](get func() *Table[Run], version *replyversion.Version) []IntrospectionCommand {
 	bind := func(handler func(*Table[Run], *resp.Writer, [][]byte) error) func(*resp.Writer, [][]byte) error {
 		return func(o *resp.Writer, args [][]byte) error { return handler(get(), o, args) }
 	}
+	info := func(o *resp.Writer, args [][]byte) error { return get().commandInfo(o, args, *version) }
 	return []IntrospectionCommand{
-		{"COMMAND", bind((*Table[Run]).commandInfo)},
+		{"COMMAND", info},
 		{"COMMAND COUNT", bind((*Table[Run]).commandCount)},
-		{"COMMAND INFO", bind((*Table[Run]).commandInfo)},
+		{"COMMAND INFO", info},
 		{"COMMAND LIST", bind((*Table[Run]).commandList)},
 		{"COMMAND DOCS", bind((*Table[Run]).commandDocs)},
 		{"COMMAND GETKEYS", bind((*Table[Run]).commandGetKeys)},
@@ -41,18 +43,18 @@ func IntrospectionCommands[Run any](get func() *Table[Run]) []IntrospectionComma
 }
 
 // COMMAND, and COMMAND INFO [command-name [command-name ...]]
-func (t *Table[Run]) commandInfo(o *resp.Writer, args [][]byte) error {
+func (t *Table[Run]) commandInfo(o *resp.Writer, args [][]byte, v replyversion.Version) error {
 	if len(args) <= 2 {
 		o.Array(len(t.list))
 		for _, c := range t.list {
-			writeInfo(o, c)
+			writeInfo(o, c, v)
 		}
 		return nil
 	}
 	o.Array(len(args) - 2)
 	for _, name := range args[2:] {
 		if c := t.Named(name); c != nil {
-			writeInfo(o, c)
+			writeInfo(o, c, v)
 		} else {
 			o.Null()
 		}
@@ -65,8 +67,8 @@ func (t *Table[Run]) commandCount(o *resp.Writer, _ [][]byte) error {
 	return nil
 }
 
-func writeInfo[Run any](o *resp.Writer, cmd *Command[Run]) {
-	o.Array(10)
+func writeInfo[Run any](o *resp.Writer, cmd *Command[Run], v replyversion.Version) {
+	o.Array(6 + v.Count(replyversion.Redis60, 1) + v.Count(replyversion.Redis70, 3))
 	o.BulkString(cmd.Full)
 	o.Int(int64(cmd.Arity))
 	WriteStatusSet(o, cmd.FlagWords())
@@ -74,7 +76,12 @@ func writeInfo[Run any](o *resp.Writer, cmd *Command[Run]) {
 	o.Int(int64(first))
 	o.Int(int64(last))
 	o.Int(int64(step))
-	WriteStatusSet(o, cmd.Categories())
+	if v.Has(replyversion.Redis60) {
+		WriteStatusSet(o, cmd.Categories())
+	}
+	if !v.Has(replyversion.Redis70) {
+		return
+	}
 	o.Set(len(cmd.Doc.Tips))
 	for _, t := range cmd.Doc.Tips {
 		o.BulkString(strings.ToLower(t))
@@ -89,7 +96,7 @@ func writeInfo[Run any](o *resp.Writer, cmd *Command[Run]) {
 	}
 	o.Array(len(cmd.Subs))
 	for _, sub := range cmd.Subs {
-		writeInfo(o, sub)
+		writeInfo(o, sub, v)
 	}
 }
 

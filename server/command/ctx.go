@@ -2,6 +2,7 @@ package command
 
 import (
 	"github.com/vedette-ha/vedette/internal/encoding/lzf"
+	"github.com/vedette-ha/vedette/internal/replyversion"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/internal/rope"
 	"github.com/vedette-ha/vedette/server/codec"
@@ -118,6 +119,7 @@ type Options struct {
 	StreamIdmpSeconds int // stream-idmp-duration; 0 selects the default duration and max size
 	StreamIdmpMaxSize int
 	Defaults          Defaults
+	ReplyVersion      replyversion.Version
 
 	// ValueLimit returns the size in bytes of the largest value that would fit within maxmemory if all
 	// other keys were evicted. It is nil if maxmemory is not set.

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/vedette-ha/vedette/internal/replyversion"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/internal/testsupport/redistest"
 	"github.com/vedette-ha/vedette/server/codec"
@@ -32,7 +33,7 @@ func replay(t *testing.T, script *redistest.Script) map[int]string {
 	w := newCommandHarness(t)
 	w.ctx.Space = keyspace.New(keyspace.Options{Databases: 16})
 	w.ctx.DB = w.ctx.Space.DB(0)
-	w.ctx.Opt = &Options{ProtoMaxBulkLen: 512 << 20, HLLSparseMaxBytes: 3000, RDBCompression: true, SharedIntegers: true,
+	w.ctx.Opt = &Options{ProtoMaxBulkLen: 512 << 20, HLLSparseMaxBytes: 3000, RDBCompression: true, SharedIntegers: true, ReplyVersion: replyversion.Redis70,
 		Limits: codec.Limits{HashMaxEntries: 512, HashMaxValue: 64, ListMaxSize: -2, SetMaxIntset: 512, SetMaxEntries: 128, SetMaxValue: 64,
 			ZSetMaxEntries: 128, ZSetMaxValue: 64, StreamNodeMaxBytes: 4096, StreamNodeEntries: 100}}
 	replies := make(map[int]string)

@@ -3,6 +3,7 @@ package command
 import (
 	"math"
 
+	"github.com/vedette-ha/vedette/internal/replyversion"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/keyspace/stream"
 )
@@ -377,7 +378,7 @@ func cmdXAutoClaim(c *Ctx) error {
 // entries that were deleted from the stream. It returns how many entries were claimed.
 func (c *Ctx) autoClaim(s *stream.Stream, g *stream.Group, to *stream.Consumer, o *autoClaimOptions) (n int) {
 	var deleted []stream.ID
-	c.Out.Array(3)
+	c.Out.Array(2 + c.Opt.ReplyVersion.Count(replyversion.Redis70, 1))
 	cursorAt := len(c.Out.Buf)
 	mark := c.beginArray()
 	id, p, more := g.NextPending(o.from)
@@ -410,6 +411,9 @@ func (c *Ctx) autoClaim(s *stream.Stream, g *stream.Group, to *stream.Consumer, 
 		id = stream.ID{}
 	}
 	c.insertID(cursorAt, id)
+	if !c.Opt.ReplyVersion.Has(replyversion.Redis70) {
+		return n
+	}
 	c.Out.Array(len(deleted))
 	for _, id := range deleted {
 		c.replyID(id)

@@ -1,6 +1,7 @@
 package command
 
 import (
+	"github.com/vedette-ha/vedette/internal/replyversion"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/keyspace/stream"
 )
@@ -65,23 +66,26 @@ func (c *Ctx) infoID(name string, id stream.ID) {
 	c.replyID(id)
 }
 
-// streamInfoFields is how many pairs replyStreamHead writes.
-const streamInfoFields = 13
-
-func (c *Ctx) replyStreamHead(s *stream.Stream) {
+// replyStreamHead begins the map of XINFO STREAM. The caller adds more pairs.
+func (c *Ctx) replyStreamHead(s *stream.Stream, more int) {
+	v := c.Opt.ReplyVersion
+	c.Out.Map(4 + v.Count(replyversion.Redis70, 3) + v.Count(replyversion.Redis86, 6) + more)
 	c.infoInt("length", int64(s.Len()))
 	c.infoInt("radix-tree-keys", int64(s.Nodes()))
 	c.infoInt("radix-tree-nodes", int64(s.RadixNodes()))
 	c.infoID("last-generated-id", s.LastID())
-	c.infoID("max-deleted-entry-id", s.MaxDeletedID())
-	c.infoInt("entries-added", int64(s.Added()))
-	c.infoID("recorded-first-entry-id", s.FirstID())
-	c.replyIdempotence(s)
+	if v.Has(replyversion.Redis70) {
+		c.infoID("max-deleted-entry-id", s.MaxDeletedID())
+		c.infoInt("entries-added", int64(s.Added()))
+		c.infoID("recorded-first-entry-id", s.FirstID())
+	}
+	if v.Has(replyversion.Redis86) {
+		c.replyIdempotence(s)
+	}
 }
 
 func (c *Ctx) replyStreamInfo(s *stream.Stream) {
-	c.Out.Map(streamInfoFields + 3)
-	c.replyStreamHead(s)
+	c.replyStreamHead(s, 3)
 	c.infoInt("groups", int64(len(s.Groups())))
 	c.Out.BulkString("first-entry")
 	it := s.Range(c.Streams, stream.ID{}, stream.MaxID)
@@ -100,8 +104,7 @@ func (c *Ctx) replyEntryOrNull(it *stream.Iter) {
 }
 
 func (c *Ctx) replyStreamFull(s *stream.Stream, count int) {
-	c.Out.Map(streamInfoFields + 2)
-	c.replyStreamHead(s)
+	c.replyStreamHead(s, 2)
 	c.Out.BulkString("entries")
 	c.replyNew(s, stream.ID{}, count)
 	c.Out.BulkString("groups")
@@ -112,12 +115,15 @@ func (c *Ctx) replyStreamFull(s *stream.Stream, count int) {
 }
 
 func (c *Ctx) replyGroupFull(s *stream.Stream, g *stream.Group, count int) {
-	c.Out.Map(8)
+	v := c.Opt.ReplyVersion
+	c.Out.Map(5 + v.Count(replyversion.Redis70, 2) + v.Count(replyversion.Redis88, 1))
 	c.Out.BulkString("name")
 	c.Out.Bulk(g.Name())
 	c.replyProgress(s, g)
 	c.infoInt("pel-count", int64(g.PendingCount()))
-	c.infoInt("nacked-count", int64(g.ReleasedCount()))
+	if v.Has(replyversion.Redis88) {
+		c.infoInt("nacked-count", int64(g.ReleasedCount()))
+	}
 	c.Out.BulkString("pending")
 	mark, n := c.beginArray(), 0
 	for id, p := range g.All(stream.ID{}) {
@@ -141,6 +147,9 @@ func (c *Ctx) replyGroupFull(s *stream.Stream, g *stream.Group, count int) {
 // replyProgress writes the last-delivered-id, entries-read and lag fields of a group.
 func (c *Ctx) replyProgress(s *stream.Stream, g *stream.Group) {
 	c.infoID("last-delivered-id", g.LastID)
+	if !c.Opt.ReplyVersion.Has(replyversion.Redis70) {
+		return
+	}
 	c.Out.BulkString("entries-read")
 	if g.EntriesRead == stream.ReadUnknown {
 		c.Out.Null()
@@ -156,11 +165,13 @@ func (c *Ctx) replyProgress(s *stream.Stream, g *stream.Group) {
 }
 
 func (c *Ctx) replyConsumerFull(g *stream.Group, of *stream.Consumer, count int) {
-	c.Out.Map(5)
+	c.Out.Map(4 + c.Opt.ReplyVersion.Count(replyversion.Redis72, 1))
 	c.Out.BulkString("name")
 	c.Out.Bulk(of.Name())
 	c.infoInt("seen-time", of.SeenAt)
-	c.infoInt("active-time", of.ActiveAt)
+	if c.Opt.ReplyVersion.Has(replyversion.Redis72) {
+		c.infoInt("active-time", of.ActiveAt)
+	}
 	c.infoInt("pel-count", int64(of.PendingCount()))
 	c.Out.BulkString("pending")
 	mark, n := c.beginArray(), 0
@@ -185,7 +196,7 @@ func cmdXInfoGroups(c *Ctx) error {
 	}
 	c.Out.Array(len(s.Groups()))
 	for _, g := range s.Groups() {
-		c.Out.Map(6)
+		c.Out.Map(4 + c.Opt.ReplyVersion.Count(replyversion.Redis70, 2))
 		c.Out.BulkString("name")
 		c.Out.Bulk(g.Name())
 		c.infoInt("consumers", int64(g.ConsumerCount()))
@@ -211,12 +222,14 @@ func cmdXInfoConsumers(c *Ctx) error {
 		if consumer.ActiveAt != -1 {
 			inactive = c.Now - consumer.ActiveAt
 		}
-		c.Out.Map(4)
+		c.Out.Map(3 + c.Opt.ReplyVersion.Count(replyversion.Redis72, 1))
 		c.Out.BulkString("name")
 		c.Out.Bulk(consumer.Name())
 		c.infoInt("pending", int64(consumer.PendingCount()))
 		c.infoInt("idle", max(c.Now-consumer.SeenAt, 0))
-		c.infoInt("inactive", inactive)
+		if c.Opt.ReplyVersion.Has(replyversion.Redis72) {
+			c.infoInt("inactive", inactive)
+		}
 	}
 	return nil
 }

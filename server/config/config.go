@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 
 	"github.com/vedette-ha/vedette/internal/acl"
+	"github.com/vedette-ha/vedette/internal/replyversion"
 	"github.com/vedette-ha/vedette/internal/text/conf"
 	"github.com/vedette-ha/vedette/server/command"
 )
@@ -174,6 +175,7 @@ type Config struct {
 	StartupGateTimeout int
 	// ReplFlowControl is whether writers wait for a lagging replica: "yes", "no", or "auto" for only in no-loss mode.
 	ReplFlowControl    string
+	ReplyVersion       replyversion.Version
 	RescueFiles        int
 	NoLoss             bool
 	NoLossTimeout      int // ms

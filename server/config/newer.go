@@ -6,6 +6,7 @@ import (
 	"strings"
 	"unicode"
 
+	"github.com/vedette-ha/vedette/internal/replyversion"
 	"github.com/vedette-ha/vedette/internal/text/conf"
 )
 
@@ -156,4 +157,13 @@ func (c *Config) loadModule(d conf.Directive) error {
 	}
 	c.recordIgnored(d.Name, d.Name+" "+filepath.Base(d.Args[0])+" ("+string(bundledModuleReason(d.Args[0]))+")")
 	return nil
+}
+
+// replyVersion returns the value of reply-version.
+func replyVersion(p *replyversion.Version) value {
+	var names []enumName[replyversion.Version]
+	for _, v := range replyversion.All() {
+		names = append(names, enumName[replyversion.Version]{v.String(), v})
+	}
+	return enum(p, replyversion.Latest, names...)
 }

@@ -287,6 +287,7 @@ func (c *Config) encodingDirectives() []directive {
 			v: bytes(&c.ZSetMaxListpackValue, 64, 0, maxLong)},
 		{name: "hll-sparse-max-bytes", v: bytes(&c.HLLSparseMaxBytes, 3000, 0, maxLong)},
 		{name: "stream-node-max-bytes", v: bytes(&c.StreamNodeMaxBytes, 4096, 0, maxLong)},
+		{name: "reply-version", v: replyVersion(&c.ReplyVersion)},
 		{name: "stream-idmp-duration", v: number(&c.StreamIdmpDuration, 100, 1, 86400)},
 		{name: "stream-idmp-maxsize", v: number(&c.StreamIdmpMaxSize, 100, 1, 10000)},
 		{name: "stream-node-max-entries", v: number(&c.StreamNodeMaxEntries, 100, 0, maxLong)},

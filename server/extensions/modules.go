@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/vedette-ha/vedette/internal/replyversion"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/command"
 	"github.com/vedette-ha/vedette/server/wasm"
@@ -149,11 +150,14 @@ func (s *Set) WriteModules(o *resp.Writer) {
 	all := builtInModules()
 	o.Array(len(all) + len(s.modules.all))
 	write := func(name string, version int64, path string, args [][]byte) {
-		o.Map(4)
+		o.Map(2 + s.cfg.ReplyVersion.Count(replyversion.Redis70, 2))
 		o.BulkString("name")
 		o.BulkString(name)
 		o.BulkString("ver")
 		o.Int(version)
+		if !s.cfg.ReplyVersion.Has(replyversion.Redis70) {
+			return
+		}
 		o.BulkString("path")
 		o.BulkString(path)
 		o.BulkString("args")

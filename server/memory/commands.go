@@ -5,6 +5,7 @@ import (
 	"runtime/debug"
 	"strings"
 
+	"github.com/vedette-ha/vedette/internal/replyversion"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/command"
 	"github.com/vedette-ha/vedette/server/config"
@@ -61,14 +62,15 @@ func (s *commands) cmdMemoryUsage(ctx *command.Ctx) error {
 func (s *commands) cmdMemoryStats(ctx *command.Ctx) error {
 	m := s.measure()
 	ks := m.keyspace
-	perKey := int64(0)
-	if ks.Keys > 0 {
-		perKey = (m.Used - Startup) / int64(ks.Keys)
-	}
-	o := ctx.Out
+	o, version := ctx.Out, ctx.Opt.ReplyVersion
 	ints := func(name string, v int64) {
 		o.BulkString(name)
 		o.Int(v)
+	}
+	since := func(release replyversion.Version, name string, v int64) {
+		if version.Has(release) {
+			ints(name, v)
+		}
 	}
 	ratio := func(name string, a, b int64) {
 		o.BulkString(name)
@@ -82,32 +84,32 @@ func (s *commands) cmdMemoryStats(ctx *command.Ctx) error {
 	}
 	replicas, backlog := m.Replicas, m.Backlog
 	lua := m.Lua
-	o.Map(31 + len(dbs))
+	o.Map(25 + version.Count(replyversion.Redis70, 2) + version.Count(replyversion.Redis74, 4) + len(dbs))
 	ints("peak.allocated", m.Peak)
 	ints("total.allocated", m.Used)
 	ints("startup.allocated", Startup)
 	ints("replication.backlog", backlog)
 	ints("clients.slaves", replicas)
 	ints("clients.normal", m.Clients)
-	ints("cluster.links", m.ClusterLinks)
+	since(replyversion.Redis70, "cluster.links", m.ClusterLinks)
 	ints("aof.buffer", m.AOF)
 	ints("lua.caches", int64(lua.ScriptBytes))
-	ints("functions.caches", int64(lua.LibraryBytes))
+	since(replyversion.Redis70, "functions.caches", int64(lua.LibraryBytes))
 	for _, i := range dbs {
 		db := ctx.Space.DB(i)
 		o.BulkString(fmt.Sprintf("db.%d", i))
-		o.Map(3)
+		o.Map(2 + version.Count(replyversion.Redis70, 1))
 		ints("overhead.hashtable.main", ks.TableBytes*int64(db.Len())/int64(max(ks.Keys+ks.Volatile, 1)))
 		ints("overhead.hashtable.expires", ks.TableBytes*int64(db.Volatile())/int64(max(ks.Keys+ks.Volatile, 1)))
-		ints("overhead.hashtable.slot-to-keys", 0)
+		since(replyversion.Redis70, "overhead.hashtable.slot-to-keys", 0)
 	}
-	ints("overhead.db.hashtable.lut", ks.TableBytes)
+	since(replyversion.Redis74, "overhead.db.hashtable.lut", ks.TableBytes)
 	// Always 0: hash tables grow in place, without a second table.
-	ints("overhead.db.hashtable.rehashing", 0)
+	since(replyversion.Redis74, "overhead.db.hashtable.rehashing", 0)
 	ints("overhead.total", m.overhead)
-	ints("db.dict.rehashing.count", 0)
+	since(replyversion.Redis74, "db.dict.rehashing.count", 0)
 	ints("keys.count", int64(ks.Keys))
-	ints("keys.bytes-per-key", perKey)
+	ints("keys.bytes-per-key", m.bytesPerKey())
 	ints("dataset.bytes", m.dataset)
 	ratio("dataset.percentage", 100*m.dataset, m.Used-Startup)
 	ratio("peak.percentage", 100*m.Used, m.Peak)
@@ -115,7 +117,7 @@ func (s *commands) cmdMemoryStats(ctx *command.Ctx) error {
 	ints("allocator.allocated", allocated)
 	ints("allocator.active", active)
 	ints("allocator.resident", resident)
-	ints("allocator.muzzy", 0) // freed memory is returned to the OS immediately
+	since(replyversion.Redis74, "allocator.muzzy", 0) // freed memory is returned to the OS immediately
 	ratio("allocator-fragmentation.ratio", active, allocated)
 	ints("allocator-fragmentation.bytes", active-allocated)
 	ratio("allocator-rss.ratio", resident, active)
@@ -125,6 +127,13 @@ func (s *commands) cmdMemoryStats(ctx *command.Ctx) error {
 	ratio("fragmentation", m.rss, m.Used)
 	ints("fragmentation.bytes", m.rss-m.Used)
 	return nil
+}
+
+func (m *Use) bytesPerKey() int64 {
+	if m.keyspace.Keys == 0 {
+		return 0
+	}
+	return (m.Used - Startup) / int64(m.keyspace.Keys)
 }
 
 // minDoctorBytes is the memory usage below which MEMORY DOCTOR gives no advice.

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/vedette-ha/vedette/internal/replyversion"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/internal/slot"
 	"github.com/vedette-ha/vedette/server/cluster"
@@ -96,7 +97,7 @@ func (n *Node) cmdClusterSlots(ctx *command.Ctx) error {
 func (n *Node) writeNode(ctx *command.Ctx, node *cluster.Node) {
 	host, port := n.endpointOf(clientOf(ctx), node)
 	o, kind := ctx.Out, n.cfg.ClusterEndpointType
-	o.Array(4)
+	o.Array(3 + n.cfg.ReplyVersion.Count(replyversion.Redis70, 1))
 	if kind == config.EndpointUnknown {
 		o.Null()
 	} else {
@@ -104,6 +105,9 @@ func (n *Node) writeNode(ctx *command.Ctx, node *cluster.Node) {
 	}
 	o.Int(int64(port))
 	o.BulkString(node.ID)
+	if !n.cfg.ReplyVersion.Has(replyversion.Redis70) {
+		return
+	}
 	var more []string
 	if kind != config.EndpointIP {
 		more = append(more, "ip", node.IP)

@@ -11,6 +11,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/encoding/rdb"
 	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/internal/info"
+	"github.com/vedette-ha/vedette/internal/replyversion"
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
@@ -56,6 +57,8 @@ type CheckOptions struct {
 	Rate     int   // keys per second; 0 means unlimited
 	MaxKeys  int64 // maximum number of keys to scan; 0 means all
 	Progress Progress
+	// Merge is set if the target is not a cluster, even though the server may be a cluster node.
+	Merge bool
 }
 
 type checker struct {
@@ -88,7 +91,7 @@ func Check(ctx context.Context, e Endpoint, o CheckOptions) (*Report, error) {
 	for _, d := range c.role.Docs() {
 		c.commands[commandName(d)] = d
 	}
-	c.checkVersion(product, version)
+	c.checkVersion(product)
 	for _, step := range steps {
 		if err := step.run(ctx); errors.As(err, new(*resp.Error)) {
 			c.add(Unchecked, step.area, "", "%v", err)
@@ -108,6 +111,16 @@ func (c *checker) add(level, area, subject, format string, args ...any) {
 // toVedette reports whether the target is Vedette.
 func (c *checker) toVedette() bool { return c.Target.product == vedette }
 
+// list sends a command that replies with at least atLeast elements. Proxies and managed services stub commands, so
+// any other reply counts as a refusal.
+func (c *checker) list(ctx context.Context, atLeast int, args ...any) (resp.Value, error) {
+	v, err := c.do(ctx, args...)
+	if err == nil && (v.Kind != resp.KindArray || v.Null || len(v.Array) < atLeast) {
+		return resp.Value{}, fmt.Errorf("%s: %v: %w", c.Addr, args[0], resp.NewError("unexpected reply"))
+	}
+	return v, err
+}
+
 // requireFeature adds a blocker if the target lacks a feature that is in use.
 func (c *checker) requireFeature(f feature, area, subject string) {
 	if !c.toVedette() && !c.Target.has(f.since) {
@@ -115,10 +128,23 @@ func (c *checker) requireFeature(f feature, area, subject string) {
 	}
 }
 
-func (c *checker) checkVersion(product, version string) {
-	if newest := map[string]string{redis: "8.8", valkey: "9.1"}[product]; newest != "" && compareVersions(version, newest) > 0 {
-		c.add(Unchecked, "keys", "", "%s %s is newer than %s: it may store known types in encodings that Vedette cannot read. "+
-			"Run vedette check-rdb on one of its snapshots", product, version, newest)
+func (c *checker) checkVersion(product string) {
+	release, named := ReleaseOf(c.info)
+	if !named {
+		c.add(Unchecked, "keys", "", "INFO has no version, so the server's encodings and reply fields are unknown")
+	} else if newest, isNewer := release.assumed(); isNewer {
+		c.add(Warning, "keys", "", "%s is treated as %s, the newest known release. It may store known types in encodings that Vedette "+
+			"cannot read: run vedette check-rdb on one of its snapshots", release, newest)
+	}
+	if newest, isNewer := c.Target.assumed(); isNewer {
+		c.add(Warning, "keys", "", "%s is treated as %s, the newest known release", c.Target, newest)
+	}
+	if v := release.ReplyVersion(); named && product != vedette && c.toVedette() && c.mode() != "sentinel" {
+		c.add(Note, "directives", replyversion.Directive, "older clients may reject reply fields that %s lacks: give Vedette "+
+			"the directive reply-version %s, as vedette migrate run does", release, v)
+	}
+	if c.mode() == "" && c.info["cluster_enabled"] == "" {
+		c.add(Note, "keys", "", "INFO does not say whether this is a cluster node: if it is, check each master")
 	}
 	if product != vedette && !c.toVedette() {
 		c.add(Unchecked, "keys", "", "this server is not Vedette: whether %s reads its file format is not checked", c.Target)
@@ -133,9 +159,17 @@ func (c *checker) checkCommands(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if !strings.Contains(v.Text(), "cmdstat_") { // this check's own INFO would be listed
+		c.add(Unchecked, "commands", "", "INFO has no command statistics")
+		return nil
+	}
 	for _, f := range info.Parse(v.Text()) {
 		name, ok := f.Command()
-		calls := info.Int(info.Pairs(f.Value)["calls"], 0)
+		calls := info.Int(info.Pairs(f.Value)["calls"], -1)
+		if ok && calls < 0 {
+			c.add(Unchecked, "commands", name, "INFO does not say how often it was called")
+			continue
+		}
 		// This check itself sends FT._LIST and CLIENT NO-TOUCH, so their counts say nothing about the
 		// application.
 		if !ok || calls == 0 || name == "ft._list" || name == "client|no-touch" {
@@ -170,7 +204,7 @@ func (c *checker) checkCommands(ctx context.Context) error {
 }
 
 func (c *checker) checkModules(ctx context.Context) error {
-	v, err := c.do(ctx, "MODULE", "LIST")
+	v, err := c.list(ctx, 0, "MODULE", "LIST")
 	product, _ := c.product()
 	for _, m := range v.Array {
 		switch name := fields(m)["name"].Text(); {
@@ -188,10 +222,10 @@ func (c *checker) checkModules(ctx context.Context) error {
 }
 
 func (c *checker) checkFunctions(ctx context.Context) error {
-	if compareVersions(c.info["redis_version"], "7.0") < 0 {
+	if release, named := ReleaseOf(c.info); named && !release.has(featureByID("basic").since) {
 		return nil
 	}
-	v, err := c.do(ctx, "FUNCTION", "LIST", "WITHCODE")
+	v, err := c.list(ctx, 0, "FUNCTION", "LIST", "WITHCODE")
 	for _, library := range v.Array {
 		f := fields(library)
 		name := f["library_name"].Text()
@@ -208,7 +242,7 @@ func (c *checker) checkIndexes(ctx context.Context) error {
 	if product, _ := c.product(); product != vedette || c.toVedette() {
 		return nil
 	}
-	v, err := c.do(ctx, "FT._LIST")
+	v, err := c.list(ctx, 0, "FT._LIST")
 	for _, name := range texts(v) {
 		c.requireFeature(featureByID("index"), "indexes", name)
 	}
@@ -217,7 +251,7 @@ func (c *checker) checkIndexes(ctx context.Context) error {
 
 func (c *checker) checkSentinel(ctx context.Context) error {
 	c.add(Note, "directives", "", "a sentinel does not report its directives: run vedette check on its sentinel.conf")
-	v, err := c.do(ctx, "SENTINEL", "MASTERS")
+	v, err := c.list(ctx, 0, "SENTINEL", "MASTERS")
 	if err != nil {
 		return err
 	}
@@ -228,7 +262,7 @@ func (c *checker) checkSentinel(ctx context.Context) error {
 		if !c.toVedette() && f["no-loss"].Text() == "yes" {
 			c.add(Blocker, "sentinel", name, "only Vedette has no-loss mode: disable it first")
 		}
-		peers, err := c.do(ctx, "SENTINEL", "SENTINELS", name)
+		peers, err := c.list(ctx, 0, "SENTINEL", "SENTINELS", name)
 		if err != nil {
 			return err
 		}

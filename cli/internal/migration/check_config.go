@@ -21,8 +21,10 @@ const foreignDefaults = " active-defrag-cycle-us=500 array-slice-size=4096 array
 	" prefetch-batch-max-size=16 rdb-version-check=strict rdma-completion-vector=-1 rdma-rx-size=1048576" +
 	" replica-lazy-flush=yes slave-lazy-flush=yes slowlog-entry-max-argc=32 slowlog-entry-max-string-len=128 "
 
+const oneDatabase = "a Vedette cluster has only database 0. This blocks only replacing the nodes in place: vedette migrate run copies all databases"
+
 func (c *checker) checkDirectives(ctx context.Context) error {
-	v, err := c.do(ctx, "CONFIG", "GET", "*")
+	v, err := c.list(ctx, 2, "CONFIG", "GET", "*")
 	values, ours := fields(v), config.New()
 	product, _ := c.product()
 	for _, name := range slices.Sorted(maps.Keys(values)) {
@@ -30,6 +32,9 @@ func (c *checker) checkDirectives(ctx context.Context) error {
 		known := len(defaults) > 0
 		switch {
 		case value == "" || name == "dir" || known && value == defaults[0].Value: // dir is a path on another host
+		case c.Merge && strings.HasPrefix(name, "cluster-"):
+		case name == "cluster-databases" && c.toVedette():
+			c.add(Blocker, "directives", name, oneDatabase)
 		case c.toVedette() && product != vedette:
 			c.tryDirective(name, value, known)
 		case !c.toVedette() && known && !c.Target.has(directiveSince(name, value)):
@@ -63,7 +68,7 @@ func (c *checker) tryDirective(name, value string, known bool) {
 }
 
 func (c *checker) checkUsers(ctx context.Context) error {
-	v, err := c.do(ctx, "ACL", "LIST")
+	v, err := c.list(ctx, 1, "ACL", "LIST")
 	for _, line := range texts(v) {
 		user := acl.ParseListed(line)
 		if !c.toVedette() {

@@ -6,8 +6,10 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/vedette-ha/vedette/internal/encoding/rdb"
+	"github.com/vedette-ha/vedette/internal/info"
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
@@ -45,9 +47,11 @@ func (c *checker) checkKeys(ctx context.Context) error {
 		total += db.keys
 		if db.fieldTTLs > 0 {
 			c.requireFeature(featureByID("field-ttl"), "keys", fmt.Sprintf("%d in database %d", db.fieldTTLs, db.index))
+		} else if c.hidesFieldTTLs(db.index) {
+			c.add(Unchecked, "keys", fmt.Sprintf("database %d", db.index), "INFO does not say whether hashes have field TTLs, which %s lacks", c.Target)
 		}
-		if db.index > 0 && c.mode() == "cluster" {
-			c.add(Blocker, "keys", fmt.Sprintf("%d in database %d", db.keys, db.index), "a Vedette cluster has only database 0")
+		if db.index > 0 && c.mode() == "cluster" && !c.Merge && !c.Target.has(directiveSince("cluster-databases", "")) {
+			c.add(Blocker, "keys", fmt.Sprintf("%d in database %d", db.keys, db.index), oneDatabase)
 		}
 	}
 	for _, db := range c.databases() {
@@ -71,6 +75,15 @@ func (c *checker) checkKeys(ctx context.Context) error {
 	return nil
 }
 
+// hidesFieldTTLs reports whether a database may have field TTLs that INFO does not count and the target lacks.
+func (c *checker) hidesFieldTTLs(db int) bool {
+	needs, line := featureByID("field-ttl").since, c.info[fmt.Sprint("db", db)]
+	release, named := ReleaseOf(c.info)
+	product, _ := c.product()
+	counted := product == vedette || strings.Contains(line, "subexpiry=") || strings.Contains(line, "keys_with_volatile_items=")
+	return !counted && !c.toVedette() && !c.Target.has(needs) && (!named || release.has(needs))
+}
+
 // unreadable is the entry in keyStats.features for keys that returned an error.
 const unreadable = "unreadable"
 
@@ -88,7 +101,7 @@ func (c *checker) classify(ctx context.Context, seen keyStats, db int, keys []st
 	}
 	var streams [][]any
 	for i, v := range types[len(types)-len(keys):] {
-		if v.Err() != nil {
+		if v.Err() != nil || v.Text() == "" {
 			count(seen.features, unreadable, db, keys[i])
 			continue
 		}
@@ -100,8 +113,8 @@ func (c *checker) classify(ctx context.Context, seen keyStats, db int, keys []st
 	infos, err := c.pipeline(ctx, streams)
 	for i, v := range infos {
 		key, ids := streams[i][2].(string), streamFeatures(v)
-		if len(ids) == 0 && fields(v)["iids-added"].Int > 0 && err == nil {
-			ids, err = c.expiredIDs(ctx, key)
+		if (len(ids) == 0 && fields(v)["iids-added"].Int > 0 || c.hidesStreamFeatures()) && err == nil {
+			ids, err = c.dumpedFeatures(ctx, key)
 		}
 		for _, id := range ids {
 			count(seen.features, id, db, key)
@@ -110,9 +123,14 @@ func (c *checker) classify(ctx context.Context, seen keyStats, db int, keys []st
 	return err
 }
 
-// expiredIDs returns the "idempotence" feature if a stream still holds expired idempotency IDs. XINFO
-// does not count them, so it checks the RDB type of the DUMP payload.
-func (c *checker) expiredIDs(ctx context.Context, key string) ([]string, error) {
+// hidesStreamFeatures reports whether reply-version omits fields of XINFO that some stream may need.
+func (c *checker) hidesStreamFeatures() bool {
+	version, omits := c.info["vedette_min_rdb_version"]
+	return omits && info.Int(version, rdb.VersionIdempotence) >= rdb.VersionIdempotence
+}
+
+// dumpedFeatures returns the feature that a stream's RDB type shows. XINFO does not count expired idempotency IDs.
+func (c *checker) dumpedFeatures(ctx context.Context, key string) ([]string, error) {
 	replies, err := c.pipeline(ctx, [][]any{{"DUMP", key}})
 	if err != nil {
 		return nil, err
@@ -122,13 +140,15 @@ func (c *checker) expiredIDs(ctx context.Context, key string) ([]string, error) 
 		return []string{unreadable}, nil
 	case len(v.Str) > 0 && rdb.Type(v.Str[0]) == rdb.TypeStreamIdempotent:
 		return []string{"idempotence"}, nil
+	case len(v.Str) > 0 && rdb.Type(v.Str[0]) == rdb.TypeStreamReleased:
+		return []string{"released"}, nil
 	}
 	return nil, nil
 }
 
 // streamFeatures returns the features that a reply of XINFO STREAM FULL shows.
 func streamFeatures(v resp.Value) (ids []string) {
-	if v.Err() != nil {
+	if len(v.Array) == 0 {
 		return []string{unreadable}
 	}
 	const defaultValue = 100 // default of idmp-duration and idmp-maxsize

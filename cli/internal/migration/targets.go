@@ -27,13 +27,17 @@ func Targets() []string {
 		"valkey-7.2 valkey-8.0 valkey-8.1 valkey-9.0 valkey-9.1")
 }
 
-// ParseTarget reads one of [Targets]. "valkey-9" is valkey-9.0.
+// ParseTarget reads one of [Targets], or a newer release. "valkey-9" is valkey-9.0.
 func ParseTarget(name string) (Target, error) {
 	for _, known := range Targets() {
 		if lower := strings.ToLower(name); lower == known || lower+".0" == known {
 			product, version, _ := strings.Cut(known, "-")
 			return Target{product, version}, nil
 		}
+	}
+	product, version, _ := strings.Cut(strings.ToLower(name), "-")
+	if _, isNewer := (Target{product, version}).assumed(); isNewer {
+		return Target{product, version}, nil
 	}
 	return Target{}, fmt.Errorf("unknown target %q: use one of %s", name, strings.Join(Targets(), ", "))
 }
@@ -154,7 +158,7 @@ func directiveSince(name, value string) since {
 		return slices.ContainsFunc(strings.Fields(prefixes), func(p string) bool { return strings.HasPrefix(name, p) })
 	}
 	switch {
-	case hasPrefix("cluster-fanout cluster-secret http-port module-max-memory no-loss rescue-files startup-gate " +
+	case hasPrefix("cluster-fanout cluster-secret http-port module-max-memory no-loss reply-version rescue-files startup-gate " +
 		"requirepass- masterauth- authentication-timeout client-list-without-permission proxy-protocol-from repl-flow-control field-ttl-format"):
 		return since{}
 	case hasPrefix("bf- cf- ts- search-"), name == "repl-diskless-load" && value == "flushdb":

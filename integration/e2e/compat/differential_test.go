@@ -44,7 +44,7 @@ func TestDifferentialScripts(t *testing.T) {
 	if err != nil || len(scripts) == 0 {
 		t.Fatalf("no scripts: %v", err)
 	}
-	ours, theirs := harness.StartInOrder(t), harness.StartRedis(t)
+	ours, theirs := startAsRedis7(t), harness.StartRedis(t)
 	known := knownDifferences(t)
 	for _, script := range scripts {
 		for _, proto := range []string{"2", "3"} {
@@ -72,7 +72,7 @@ func TestDifferentialScriptsOverTLS(t *testing.T) {
 		p.Port, p.TLS = port, tlsConfig
 		return &p
 	}
-	ours, theirs := start(harness.StartInOrder), start(harness.StartRedis)
+	ours, theirs := start(startAsRedis7), start(harness.StartRedis)
 	known := knownDifferences(t)
 	for _, script := range []string{"acl", "connection", "pubsub", "string"} {
 		t.Run(script, func(t *testing.T) {

@@ -32,7 +32,7 @@ func TestProxyDifferentialScripts(t *testing.T) {
 	harness.Parallel(t)
 	scripts, err := filepath.Glob("testdata/differential/*.txt")
 	harness.Must(t, err)
-	forEachTransport(t, harness.StartInOrder, func(t *testing.T, x harness.Proxy, ours *harness.Process, tunnels bool) {
+	forEachTransport(t, startAsRedis7, func(t *testing.T, x harness.Proxy, ours *harness.Process, tunnels bool) {
 		theirs, known := harness.StartRedis(t), knownDifferences(t)
 		sample := []string{"connection/resp3", "pubsub/resp2"}
 		if tunnels {

@@ -57,6 +57,8 @@ const listenerConn = "listener"
 
 func newRandomRun(t *testing.T, ours, theirs *harness.Process) *randomRun {
 	w := &randomRun{serverPair: newServerPair(t, ours, theirs, "2")}
+	set, _ := w.do(w.conn("setup"), "CONFIG", "SET", "reply-version", "7.0")
+	harness.Equal(t, set.Text, "OK")
 	for _, args := range [][]string{
 		{"DEBUG", "SET-ACTIVE-EXPIRE", "0"}, // only lazy expiration is deterministic
 		{"CONFIG", "SET", "notify-keyspace-events", "KEAmn"},

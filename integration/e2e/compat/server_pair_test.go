@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/integration/internal/harness"
-	"github.com/vedette-ha/vedette/internal/testsupport/redistest"
 )
 
 // serverPair sends the same commands to a Vedette and a Redis server, for differential testing.
@@ -39,6 +38,11 @@ type connPair struct {
 
 func newServerPair(t *testing.T, ours, theirs *harness.Process, proto string) *serverPair {
 	return &serverPair{t: t, procs: [2]*harness.Process{ours, theirs}, conns: make(map[string]*connPair), proto: proto}
+}
+
+// startAsRedis7 starts a Vedette server whose replies have the fields of the Redis under test.
+func startAsRedis7(t *testing.T, args ...string) *harness.Process {
+	return harness.StartInOrder(t, append(args, "--reply-version", "7.0")...)
 }
 
 // conn returns the named connection pair, opening it on first use.
@@ -114,7 +118,6 @@ func (w *serverPair) expand(arg string, i int) string {
 // read reads one reply from each server. A closed connection yields "EOF".
 func (w *serverPair) read(p *connPair) (a, b harness.Reply) {
 	a, b = harness.ReadOrEOF(p.peers[0]), harness.ReadOrEOF(p.peers[1])
-	a.Raw = redistest.AsRedis7(a.Raw)
 	if w.mask != nil {
 		a.Raw, b.Raw = w.mask.Replace(a.Raw), w.mask.Replace(b.Raw)
 	}

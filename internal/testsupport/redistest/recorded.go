@@ -115,7 +115,7 @@ func (s *Script) Compare(t testing.TB, ours map[int]string) {
 		if !ok || l.Args == nil || l.mode == "!" {
 			continue
 		}
-		got = l.recordedForm(AsRedis7(got))
+		got = l.recordedForm(got)
 		if want := theirs[l.Number]; !l.equal(got, want) {
 			t.Errorf("%s.txt:%d: %s\n  vedette %.500q\n  redis   %.500q", filepath.Base(s.path), l.Number, l.text, got, want)
 		}

@@ -74,7 +74,7 @@ func (r *Registry[C]) Sweep(check func(C)) {
 
 func (r *Registry[C]) filterable(users *acl.Users) *frontend.Clients[C] {
 	return &frontend.Clients[C]{
-		Each: r.Each, Users: users, Addr: C.Addr, LocalAddr: C.LocalAddr, Line: r.appendLine,
+		Each: r.Each, Users: users, Addr: C.Addr, LocalAddr: C.LocalAddr, Line: r.appendLine, ReplyVersion: r.cfg.ReplyVersion,
 		Get:  func(id int64) (C, bool) { return r.Get(uint64(id)), r.Has(uint64(id)) },
 		ID:   func(c C) int64 { return int64(c.Status().ID) },
 		Type: func(c C) string { return string(c.Status().Type) },

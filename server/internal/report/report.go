@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/vedette-ha/vedette/internal/replyversion"
 	"github.com/vedette-ha/vedette/server/command"
 	"github.com/vedette-ha/vedette/server/keyspace"
 )
@@ -76,12 +77,15 @@ func LatencyStats(b []byte, table *command.Table, percentiles []float64) []byte 
 	return b
 }
 
-// Keyspace appends INFO keyspace.
-func Keyspace(b []byte, space *keyspace.Space) []byte {
+// Keyspace appends INFO keyspace. Only a subexpiry of 0 is ever omitted, because the migration tools rely on it.
+func Keyspace(b []byte, space *keyspace.Space, v replyversion.Version) []byte {
 	for i := range space.Databases() {
 		if db := space.DB(i); db.Len() > 0 {
-			b = fmt.Appendf(b, "db%d:keys=%d,expires=%d,avg_ttl=%d,subexpiry=%d\r\n",
-				i, db.Len(), db.Volatile(), db.AvgTTL(), db.Perishing())
+			b = fmt.Appendf(b, "db%d:keys=%d,expires=%d,avg_ttl=%d", i, db.Len(), db.Volatile(), db.AvgTTL())
+			if n := db.Perishing(); n > 0 || v.Has(replyversion.Redis74) {
+				b = fmt.Appendf(b, ",subexpiry=%d", n)
+			}
+			b = append(b, "\r\n"...)
 		}
 	}
 	return b

@@ -37,7 +37,7 @@ func (s *Session) facts(ctx context.Context, m *admin.Master, actions []drill.Ac
 		f.Evicts = evicts && m.MaxMemory > 0 && m.Memory > m.MaxMemory/10*9
 	}
 	if v, err := s.d.Data(ctx, m.Addr, "CLIENT", "INFO"); err == nil && (s.o.FaultHook == nil || !s.o.FaultHook.ProcessOnly) {
-		f.OnMasterHost = isSameHost(v.Text())
+		f.OnMasterHost = isSameHost("laddr=" + m.Addr + " " + v.Text()) // reply-version may omit laddr
 	}
 	f.Refused = s.deniedCommands(ctx, actions)
 	return f
