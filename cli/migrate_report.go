@@ -93,6 +93,9 @@ func describeMigration(s *importer.State) []string {
 	for _, warning := range s.UserWarnings {
 		lines = append(lines, "Warning: "+warning)
 	}
+	if s.MemoryWarning != "" {
+		lines = append(lines, "Warning: "+s.MemoryWarning+".")
+	}
 	if s.VolatileFence && s.Phase == cutover.Open {
 		lines = append(lines, "The source refuses writes only until it restarts. Shut it down.")
 	}

@@ -256,7 +256,7 @@ func startMigration(c *cli.Context, std Streams, d *importer.Driver) error {
 	if err != nil {
 		return err
 	}
-	v.CheckMemory(c.Bool("import-settings"))
+	v.CheckImports(c.Bool("import-users"), c.Bool("import-settings"))
 	lines := describePlan(&v.Plan)
 	offer := func(flag, action string) {
 		if c.Bool(flag) {
@@ -273,6 +273,9 @@ func startMigration(c *cli.Context, std Streams, d *importer.Driver) error {
 	}
 	for _, name := range slices.Sorted(maps.Keys(v.Settings)) {
 		offer("import-settings", fmt.Sprintf("sets %s %q", name, v.Settings[name]))
+	}
+	if v.ReplyVersion != "" {
+		lines = append(lines, "The migration sets reply-version "+v.ReplyVersion+", so that replies keep the source's fields.")
 	}
 	blocked := !c.Bool("accept-blockers") && slices.ContainsFunc(v.Findings, func(f migration.Finding) bool { return f.Level == migration.Blocker })
 	if blocked {
@@ -291,6 +294,9 @@ func startMigration(c *cli.Context, std Streams, d *importer.Driver) error {
 	s.SourceOptions, s.Imported = describeSourceOptions(c), pendingImports(c, s)
 	if err := applyImports(c, std, d, v, s.Imported); err != nil {
 		return err
+	}
+	if warning := d.SetReplyVersion(v); warning != "" {
+		printLinef(std.Err, "Warning: %s", warning)
 	}
 	return d.Begin(c.Context, s)
 }
@@ -312,6 +318,10 @@ func importOnResume(c *cli.Context, std Streams, d *importer.Driver, s *importer
 	}
 	v, err := d.SurveyImports(c.Context, s.Plan)
 	if err == nil {
+		v.CheckImports(slices.Contains(options, "import-users"), false)
+		for _, f := range v.Findings {
+			printLinef(std.Err, "Warning: %s: %s", strings.TrimSuffix(f.Area+": "+f.Subject, ": "), f.Detail)
+		}
 		err = applyImports(c, std, d, v, options)
 	}
 	if err == nil {

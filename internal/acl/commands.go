@@ -59,6 +59,9 @@ func NewCommands(list []Command) *Commands {
 	return c
 }
 
+// List returns the commands, by ID. The caller must not modify it.
+func (c *Commands) List() []Command { return c.list }
+
 // ID returns the index of the command with the given lowercase name, or -1.
 func (c *Commands) ID(name string) int {
 	if id, ok := c.byName[name]; ok {

@@ -111,8 +111,8 @@ func (f *follower) objection(ctx context.Context, s *State) (string, error) {
 		return "", err
 	}
 	defer c.close()
-	if target, err := c.info(); err != nil || target.memoryShortage("target") != "" {
-		return target.memoryShortage("target"), err
+	if reason, err := f.reviewMemory(ctx, "target", c, f.shards[0].conn); err != nil || reason != "" {
+		return reason, err
 	}
 	if difference, err := f.shards.disagreement(); err != nil || difference != "" {
 		return difference, err

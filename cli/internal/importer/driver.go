@@ -34,7 +34,7 @@ type Driver struct {
 	// AcceptShrink allows a new copy of a source that has lost most of its keys.
 	AcceptShrink bool
 	Log          func(format string, args ...any)
-	// Import applies a change of a user to all servers of the target.
+	// Import applies a change of a user or setting to all servers of the target.
 	Import func(desired.Change) error
 
 	id          string
@@ -208,7 +208,7 @@ func (d *Driver) attempt(ctx context.Context) error {
 	case s.Phase == cutover.Starting:
 		err = d.start(ctx, s)
 	case s.Phase == cutover.Copying || s.Phase == cutover.Following || s.Phase == cutover.Fencing:
-		err = d.follow(ctx, s)
+		err = d.stopIfFull(ctx, d.follow(ctx, s))
 	case s.Phase == cutover.Opening:
 		err = d.open(ctx, s)
 	case s.Goal == Cutover && s.Phase.OnTarget():

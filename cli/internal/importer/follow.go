@@ -258,7 +258,10 @@ func (f *follower) send(ctx context.Context, target *conn, next string, commands
 	f.applying.Lock()
 	defer f.applying.Unlock()
 	_, err := target.do("DATASET", "IMPORT", f.marker, next, commands)
-	for err != nil {
+	for sent := time.Now(); err != nil; {
+		if err := checkFull(target, err, sent); err != nil {
+			return nil, err
+		}
 		if hasPrefix(err, "IMPORTFAILED") {
 			if f.failedBatch++; f.failedBatch >= maxFailedCopies {
 				return nil, refusal{err}

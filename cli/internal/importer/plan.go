@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto/rand"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
@@ -49,9 +48,12 @@ type Survey struct {
 	Users    []desired.Change  `json:"-"`
 	Settings map[string]string `json:"settings"`
 	Baseline UserBaseline      `json:"-"`
+	// ReplyVersion is the reply-version that the target needs, if it has none.
+	ReplyVersion string `json:"reply_version,omitempty"`
 
 	readOnly                      bool // the source must stay unchanged, so CONFIG REWRITE is not tried
 	datasetBytes, targetMaxMemory int64
+	userFindings                  []migration.Finding // they apply only with --import-users
 }
 
 // NewState returns the first state of the migration.
@@ -155,7 +157,7 @@ func (d *Driver) surveyMaster(ctx context.Context, v *Survey, sh shard) error {
 		v.warn("commands", "EVALSHA", "cached scripts are not copied: clients get NOSCRIPT from the target until they load them again")
 	}
 	to, _ := migration.ParseTarget("vedette")
-	r, err := migration.Check(ctx, endpoint(sh.addr, d.Source), migration.CheckOptions{Target: to, Rate: d.Rate, Progress: func(_, _ int64) {}})
+	r, err := migration.Check(ctx, endpoint(sh.addr, d.Source), migration.CheckOptions{Target: to, Merge: true, Rate: d.Rate, Progress: func(_, _ int64) {}})
 	if err != nil {
 		return err
 	}
@@ -165,19 +167,6 @@ func (d *Driver) surveyMaster(ctx context.Context, v *Survey, sh shard) error {
 		}
 	}
 	return nil
-}
-
-// CheckMemory adds a blocker if the source's dataset exceeds the maxmemory that the target will have.
-func (v *Survey) CheckMemory(importsSettings bool) {
-	limit := v.targetMaxMemory
-	if importsSettings {
-		limit = info.Int(v.Settings["maxmemory"], limit)
-	}
-	if limit > 0 && v.datasetBytes > limit {
-		v.Findings = append(v.Findings, migration.Finding{Level: migration.Blocker, Area: "directives", Subject: "maxmemory", Detail: fmt.Sprintf(
-			"the source's dataset takes %.1f MB, and the target's limit is %.1f MB: raise it with vedette config set maxmemory",
-			float64(v.datasetBytes)/1e6, float64(limit)/1e6)})
-	}
 }
 
 // checkDatabases adds a finding if the target has fewer databases than the source. A count is 0 if it is unknown.
@@ -382,47 +371,4 @@ func (d *Driver) surveyAbilities(ctx context.Context, v *Survey, c *conn, f fiel
 		v.warn("commands", "EVAL", errScriptsUnfenced.Error())
 	}
 	return ctx.Err()
-}
-
-// offer finds the users and the settings that applications may depend on, and that the target lacks.
-func (v *Survey) offer(ctx context.Context, masters shards, target *conn) error {
-	sides, err := readSides(ctx, masters[0].conn, target)
-	if err != nil {
-		return err
-	}
-	v.Baseline = newUserBaseline(sides[0].Users, sides[1].Users)
-	v.checkDatabases(masters, info.Int(sides[0].Settings["databases"], 0), info.Int(sides[1].Settings["databases"], 0))
-	if limit := info.Int(sides[0].Settings["maxmemory"], 0); limit > 0 { // the target holds all shards
-		sides[0].Settings["maxmemory"] = fmt.Sprint(limit * int64(len(masters)))
-	}
-	v.Settings, v.targetMaxMemory = map[string]string{}, info.Int(sides[1].Settings["maxmemory"], 0)
-	for _, name := range strings.Fields("maxmemory maxmemory-policy notify-keyspace-events timeout proto-max-bulk-len") {
-		if value, ok := sides[0].Settings[name]; ok && value != sides[1].Settings[name] {
-			v.Settings[name] = value
-		}
-	}
-	for _, name := range slices.Sorted(maps.Keys(sides[0].Users)) {
-		u := sides[0].Users[name]
-		existing, exists := sides[1].Users[name]
-		change := desired.Change{Op: desired.SetUser, User: name}
-		switch {
-		case !u.Enabled || exists && slices.Equal(u.Rules(), existing.Rules()):
-		case u.NoPass:
-			v.warn("users", name, "it has no password, and is not imported; its clients need credentials of the target")
-		case !exists:
-			change.Rules = u.Rules()
-		case name == "default": // keeps the target's permissions and passwords
-			for _, hash := range u.Hashes {
-				if !existing.NoPass && !slices.Contains(existing.Hashes, hash) {
-					change.Rules = append(change.Rules, "#"+hash)
-				}
-			}
-		default:
-			v.warn("users", name, "the target has another user of that name, which is kept")
-		}
-		if len(change.Rules) > 0 {
-			v.Users = append(v.Users, change)
-		}
-	}
-	return nil
 }

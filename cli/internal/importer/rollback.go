@@ -272,6 +272,10 @@ func (b *backlink) rollBack(ctx context.Context, s *State) error {
 	if err != nil {
 		return err
 	}
+	shortage, err := b.reviewMemory(ctx, "source", b.source, b.target)
+	if err != nil {
+		return err
+	}
 	target, err := b.target.info()
 	switch {
 	case err != nil:
@@ -280,8 +284,8 @@ func (b *backlink) rollBack(ctx context.Context, s *State) error {
 		return errors.New("the source has synced again")
 	case source.keys() != target.keys():
 		return b.refuseRollback(ctx, s, fmt.Sprintf("the source has %d keys, and the target has %d", source.keys(), target.keys()))
-	case source.memoryShortage("source") != "":
-		return b.refuseRollback(ctx, s, source.memoryShortage("source"))
+	case shortage != "":
+		return b.refuseRollback(ctx, s, shortage)
 	case source.replayErrors() != s.SourceErrors:
 		return b.refuseRollback(ctx, s, "the source could not apply a command of the target")
 	}

@@ -95,16 +95,6 @@ func (f fields) keys() (n int64) {
 	return n
 }
 
-// memoryShortage returns why a side would evict keys or refuse writes as soon as it is opened, or "". While it
-// follows the other side, it does neither.
-func (f fields) memoryShortage(side string) string {
-	used, limit := info.Int(f["used_memory"], 0)-info.Int(f["mem_not_counted_for_evict"], 0), info.Int(f["maxmemory"], 0)
-	if limit == 0 || used <= limit {
-		return ""
-	}
-	return fmt.Sprintf("the %s uses %.1f MB, and would evict keys or refuse writes: raise its maxmemory of %.1f MB", side, float64(used)/1e6, float64(limit)/1e6)
-}
-
 // replayErrors changes if a replica fails to execute a command of its master, or may have forgotten that it did.
 func (f fields) replayErrors() string { return f["run_id"] + " " + f["unexpected_error_replies"] }
 

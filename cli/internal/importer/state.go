@@ -53,6 +53,8 @@ type State struct {
 	Users    UserBaseline `json:"user_baseline,omitzero"`
 	// UserWarnings describe the logins that differed before the last cutover or rollback.
 	UserWarnings []string `json:"user_warnings,omitempty"`
+	// MemoryWarning says how much the side that was opened last had to evict.
+	MemoryWarning string `json:"memory_warning,omitempty"`
 
 	Driver  string    `json:"driver,omitempty"` // empty if the last one has exited
 	Beat    time.Time `json:"driver_seen,omitzero"`

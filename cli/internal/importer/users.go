@@ -24,6 +24,8 @@ type UserBaseline struct {
 	Own []string `json:"own,omitempty"` // users that the target had before
 	// OwnPasswords counts the passwords of the target's default user that did not come from the source.
 	OwnPasswords int `json:"own_passwords,omitempty"`
+	// SharedPasswords counts those that it had in common with the source's before the import.
+	SharedPasswords int `json:"shared_passwords,omitempty"`
 	// Source has the [digest] of each user that --import-users covers, or "" until its import is complete.
 	Source map[string]string `json:"source,omitempty"`
 	Target map[string]string `json:"target,omitempty"` // digests at the cutover
@@ -48,6 +50,7 @@ func hashRules(hashes []string) (rules []string) {
 // newUserBaseline takes the users from before the first import.
 func newUserBaseline(source, target users) UserBaseline {
 	b := UserBaseline{Source: map[string]string{}, OwnPasswords: len(extraHashes(target[desired.DefaultUser], source[desired.DefaultUser]))}
+	b.SharedPasswords = len(target[desired.DefaultUser].Hashes) - b.OwnPasswords
 	for _, name := range userNames(source, target) {
 		u := source[name]
 		switch existing, exists := target[name]; {
@@ -80,12 +83,16 @@ func (b UserBaseline) reimports(source, target users) (changes []desired.Change)
 				rules = []string{"off"}
 			}
 		case u.NoPass:
-		case name == desired.DefaultUser:
-			if !existing.NoPass {
+			if imported && exists && before != digest(u) { // it keeps its passwords
+				u.NoPass, u.Hashes = false, existing.Hashes
+				rules = u.Rules()
+			}
+		case name == desired.DefaultUser: // keeps the target's permissions and passwords
+			if !existing.NoPass && !exceeds(existing, u) {
 				rules = hashRules(extraHashes(u, existing))
 			}
 		case exists && !imported:
-		case before != digest(u):
+		case before != digest(u), exists && len(extraHashes(u, existing)) > 0 && exceeds(existing, u):
 			rules = u.Rules()
 		case exists && !slices.Equal(u.Hashes, existing.Hashes):
 			rules = append([]string{"resetpass"}, hashRules(u.Hashes)...)
@@ -95,6 +102,18 @@ func (b UserBaseline) reimports(source, target users) (changes []desired.Change)
 		}
 	}
 	return changes
+}
+
+// widenedDefault returns a reason if the source has restricted its default user since its passwords were imported.
+func (b UserBaseline) widenedDefault(source, target desired.User) string {
+	switch shared := len(target.Hashes) - len(extraHashes(target, source)); {
+	case !target.Enabled || shared <= b.SharedPasswords:
+	case !source.Enabled:
+		return "the source has disabled its user default, whose imported password works on the target. Run: vedette user set default '<PASSWORD'"
+	case exceeds(target, source):
+		return "the imported password of the user default allows more on the target than on the source (to restrict it: " + restrictDefault(source, target) + ")"
+	}
+	return ""
 }
 
 // differences describes the logins that change when clients move from one side to the other.
@@ -130,6 +149,8 @@ func (b UserBaseline) differences(goal Goal, from, to users) (lines []string) {
 			report("is missing or disabled", whole...)
 		case u.NoPass && lockedOut:
 			report("needs a password, which its clients must send,", ">PASSWORD")
+		case name == desired.DefaultUser && goal == Cutover && lockedOut && exceeds(v, u):
+			lines = append(lines, "the user default lacks a password on the target, where it has more permissions. Run: "+restrictDefault(u, v)+" '>PASSWORD'")
 		case name != desired.DefaultUser && known[name] != "" && known[name] != digest(u):
 			report("has outdated permissions", whole...)
 		default:
@@ -147,16 +168,54 @@ func (b UserBaseline) differences(goal Goal, from, to users) (lines []string) {
 	return lines
 }
 
-// readSides returns the settings and users of both masters.
-func readSides(ctx context.Context, source, target *conn) (sides [2]*desired.Server, err error) {
+// readServer returns a server's settings and users.
+func readServer(ctx context.Context, c *conn) (*desired.Server, error) {
 	ctx, cancel := context.WithTimeout(ctx, replyTimeout)
 	defer cancel()
-	for i, c := range []*conn{source, target} {
-		if sides[i], err = (remote.Server{Addr: c.addr, Do: c.Do}).Read(ctx); err != nil {
-			break
+	return remote.Server{Addr: c.addr, Do: c.Do}.Read(ctx)
+}
+
+// sides has the settings and users of the source and the target.
+type sides struct {
+	source, target *desired.Server
+	uneven         []string // users whose permissions differ among the source's shards; they count as disabled
+	unlisted       bool     // the source refuses COMMAND INFO
+}
+
+// readSides reads both sides, and translates the source's users. The target has the keys of all shards, so a password
+// counts only if each shard gives it the same permissions.
+func readSides(ctx context.Context, masters shards, target *conn) (s sides, err error) {
+	for _, sh := range masters {
+		server, err := readServer(ctx, sh.conn)
+		if err != nil {
+			return s, err
+		}
+		table, listed, err := readCommandTable(sh)
+		if err != nil {
+			return s, err
+		}
+		for name, u := range server.Users {
+			server.Users[name] = table.translate(u)
+		}
+		if s.unlisted = s.unlisted || !listed; s.source == nil || server.Users == nil {
+			s.source = server
+		} else {
+			s.uneven = append(s.uneven, intersect(s.source.Users, server.Users)...)
 		}
 	}
-	return sides, err
+	s.target, err = readServer(ctx, target)
+	return s, err
+}
+
+// intersect disables the users of all that allow a password more than another shard does, and returns their names.
+func intersect(all, shard users) (disabled []string) {
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		u, v := all[name], shard[name]
+		if u.Enabled && (!v.Enabled || exceeds(u, v) || !v.NoPass && len(extraHashes(u, v)) > 0) {
+			all[name], disabled = u.With("off"), append(disabled, name)
+		}
+	}
+	return disabled
 }
 
 // reviewUsers repeats --import-users before a cutover, and records the logins that still differ. It returns a
@@ -167,19 +226,29 @@ func (d *Driver) reviewUsers(ctx context.Context, s *State, sourceMaster *conn) 
 		return "", err
 	}
 	defer c.close()
-	sides, err := readSides(ctx, sourceMaster, c)
+	f, err := sourceMaster.info()
+	masters := shards{{conn: sourceMaster, fields: f}}
+	if err == nil && s.Cluster() {
+		if masters, err = d.dialShards(ctx, &s.Plan); err == nil {
+			defer masters.close()
+		}
+	}
 	if err != nil {
 		return "", err
 	}
-	source, target := sides[0].Users, sides[1].Users
+	both, err := readSides(ctx, masters, c)
+	if err != nil {
+		return "", err
+	}
+	source, target := both.source.Users, both.target.Users
 	if source != nil && target != nil && s.Goal == Cutover && slices.Contains(s.Imported, "import-users") {
 		if reason, err := d.reimportUsers(ctx, s, source, target); reason != "" || err != nil {
 			return reason, err
 		}
-		if sides, err = readSides(ctx, sourceMaster, c); err != nil {
+		if both.target, err = readServer(ctx, c); err != nil {
 			return "", err
 		}
-		source, target = sides[0].Users, sides[1].Users
+		target = both.target.Users
 	}
 	_, err = d.commit(ctx, func(now *State) error {
 		switch {
@@ -199,6 +268,9 @@ func (d *Driver) reviewUsers(ctx context.Context, s *State, sourceMaster *conn) 
 }
 
 func (d *Driver) reimportUsers(ctx context.Context, s *State, source, target users) (reason string, err error) {
+	if reason := s.Users.widenedDefault(source[desired.DefaultUser], target[desired.DefaultUser]); reason != "" {
+		return reason, nil
+	}
 	for _, change := range s.Users.reimports(source, target) {
 		record := func(digest string) error {
 			return d.advance(ctx, s, s.Phase, func(s *State) {
