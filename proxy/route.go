@@ -96,7 +96,7 @@ func (l *eventLoop) drainProgress() (d drainState) {
 		l.updateDirty()
 		d = drainState{master: l.route.master, subscribers: l.dialer.waitingSubscribers}
 		for c := range l.conns.All() {
-			if c.session.Quiet() || c.session.Phase() == session.Closed {
+			if !session.DelaysDrain(c.session) {
 				continue
 			}
 			d.busy++

@@ -88,3 +88,31 @@ func TestFailedStopRejoins(t *testing.T) {
 		c.awaitInSync(3)
 	})
 }
+
+// A planned failover does not wait for a client that leaves its replies unread.
+func TestPlannedFailoverWithUnreadReplies(t *testing.T) {
+	eachSeed(t, max(2, *noLossSeeds/10), func(t *testing.T, seed uint64) {
+		withReferenceTiming(t, seed, func(c *cluster, a *application) {
+			const replyBytes = 64 << 10
+			idle := newApplication(c, "idle")
+			for range 64 {
+				idle.expected = append(idle.expected, expectedReply{text: strings.Repeat("v", replyBytes)})
+				c.must(idle.conn.Send("GETRANGE", "large", 1, replyBytes))
+			}
+			idle.send("G")
+			a.longestPause(200 * time.Millisecond)
+			if seed%2 == 0 {
+				c.inject("failover s1")
+			} else {
+				c.nodes[0].proc.cancel(killed{})
+			}
+			pause := a.longestPause(time.Second)
+			if t.Log(pause); pause > 100*time.Millisecond || c.currentMaster() == c.nodes[0].addr() {
+				t.Errorf("writes paused for %v, and the master is %s", pause, c.currentMaster())
+			}
+			c.must(idle.receive(true))
+			c.nodes[0].kill()
+			c.clearFaults()
+		})
+	})
+}

@@ -167,6 +167,17 @@ func (s *Session) Subscribed() bool { return s.state.subscribed() }
 // Quiet reports whether no client request is in flight.
 func (s *Session) Quiet() bool { return s.sent == 0 && s.streamed == 0 }
 
+// DelaysDrain reports whether a planned failover should wait for the requests that s has in flight. It does not
+// wait for a client to read the replies to requests that the new master can repeat.
+func DelaysDrain(s *Session) bool {
+	if s.phase == Closed || s.Quiet() {
+		return false
+	}
+	repeatable := s.streamed == 0 && s.CanMove() && !s.inDoubt(replayWithProof) &&
+		!slices.ContainsFunc(s.pending()[:s.sent], func(r request) bool { return r.writes })
+	return s.WantsReplies() || !repeatable
+}
+
 // Idle reports whether closing the session would interrupt no request and no transaction.
 func (s *Session) Idle() bool { return s.in.Len() == 0 && s.state.multi == nil && !s.state.watching }
 
