@@ -21,7 +21,7 @@ type Config struct {
 	DisklessDelay       time.Duration // repl-diskless-sync-delay
 	DisklessMaxReplicas int           // repl-diskless-sync-max-replicas; 0 waits for the full delay
 	Output              OutputLimit   // client-output-buffer-limit replica
-	FlowControl         string        // repl-flow-control: "yes", "auto" (in no-loss mode) or "no"
+	FlowControl         string        // repl-flow-control: "yes", "auto" (for the in-sync set) or "no"
 	ValkeyFiles         bool          // field-ttl-format valkey: dump.rdb stores field TTLs in Valkey's format
 
 	Durable bool // every write is fsynced to the AOF; requires Options.AOFOffset

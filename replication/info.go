@@ -26,7 +26,7 @@ func (n *Node) AppendInfo(b []byte, now time.Time) []byte {
 	}
 	b = fmt.Appendf(b, "connected_observers:%d\r\n", len(n.consumers)-len(n.replicas))
 	b = fmt.Appendf(b, "master_failover_state:%s\r\n", n.failover.state)
-	b = n.stream.appendInfo(b)
+	b = appendThrottledBy(n.stream.appendInfo(b), n.replicas, now)
 	if n.IsMaster() && n.restore.id == n.stream.id {
 		b = append(b, "vedette_restored:1\r\n"...)
 	}

@@ -20,6 +20,9 @@ const (
 	minSyncRate = 8 << 20
 )
 
+// maxLargeExcuse limits how much longer than the ACK timeout a member may take for a large command than others.
+const maxLargeExcuse = time.Second
+
 // span is a range of the stream.
 type span struct{ start, end Offset }
 
@@ -106,7 +109,7 @@ func (r *Replica) largeProgressAt(now time.Time) time.Time {
 }
 
 // creditLargeProgress restarts the wait for m's ACK while its connection r is making progress on a large command.
-func (n *Node) creditLargeProgress(m *member, r *Replica, now time.Time) {
+func (l *masterState) creditLargeProgress(m *member, r *Replica, now time.Time) {
 	at := r.largeProgressAt(now)
 	if at.IsZero() || m.waitingSince.IsZero() {
 		return
@@ -114,8 +117,20 @@ func (n *Node) creditLargeProgress(m *member, r *Replica, now time.Time) {
 	if at.After(m.waitingSince) {
 		m.stalls = 0
 	}
-	m.waitingSince, m.excusedAt = latest(at, m.waitingSince), latest(at, m.excusedAt)
-	n.noLoss.progressAt = latest(at, n.noLoss.progressAt)
+	m.waitingSince, l.progressAt = latest(at, m.waitingSince), latest(at, l.progressAt)
+	if !m.behindSince.IsZero() {
+		at = earliest(at, m.behindSince.Add(l.largeExcuse(r.large.command)))
+	}
+	m.excusedAt = latest(at, m.excusedAt)
+}
+
+// largeExcuse returns for how long work on a large command excuses a member that has been overtaken.
+func (l *masterState) largeExcuse(command span) time.Duration {
+	excuse := command.timeAt(minApplyRate)
+	if l.minReplicas == 0 { // the master overtakes it before the transfer begins
+		return excuse
+	}
+	return min(excuse, maxLargeExcuse)
 }
 
 // LargeProgressAt returns the last time at which held replies came closer to being confirmed.

@@ -27,7 +27,7 @@ func read(r *Replica, n int) {
 }
 
 // A replica that makes progress on a command beyond the output limit stays connected and in sync for much
-// longer than the ACK timeout. One that stops leaves the in-sync set in bounded time.
+// longer than the ACK timeout, unless it is overtaken. One that stops leaves the in-sync set in bounded time.
 func TestProgressOnLargeCommand(t *testing.T) {
 	const size, never = 300, time.Duration(0)
 	for name, c := range map[string]struct {
@@ -47,21 +47,22 @@ func TestProgressOnLargeCommand(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			w := newActiveMaster(t, 0)
 			w.stream.Activate()
-			fast, r := w.connectSyncedReplica(2, "aa"), w.connectSyncedReplica(3, "bb")
+			other, r := w.connectSyncedReplica(2, "aa"), w.connectSyncedReplica(3, "bb")
 			w.proposedSet()
 			w.commitProposal(1, 1)
 			began, before := w.now, w.stream.Offset()
 			w.appendLarge(size, make([]byte, mb))
 			var received time.Time
 			for readMB := 0; w.now.Sub(began) < 50*time.Second; w.advance(100 * time.Millisecond) {
-				read(fast, 1<<30)
-				w.ackTo(fast, w.stream.Offset())
+				read(other, mb/2) // too slowly to overtake r
 				switch {
 				case readMB < c.readsMB:
 					read(r, 5*mb+100)
 					readMB, received = readMB+5, w.now
 				case c.syncTakes != never && w.now.Sub(received) >= c.syncTakes:
 					read(r, mb)
+					read(other, 1<<30)
+					w.ackTo(other, w.stream.Offset())
 					w.ackTo(r, w.stream.Offset())
 				case c.repeatsAck:
 					w.ackTo(r, before)
@@ -116,7 +117,7 @@ func TestFlowControl(t *testing.T) {
 		"fast replica":         {"yes", false, 300, 0, false, false},
 		"freezes when lagging": {"yes", false, 100, 3 * time.Second, true, true},
 		"auto, asynchronous":   {"auto", false, 100, 0, true, false},
-		"auto, no-loss":        {"auto", true, 100, 0, false, true},
+		"auto, in sync":        {"auto", true, 100, 0, false, true},
 		"off, no-loss":         {"no", true, 100, 0, true, false},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -126,6 +127,12 @@ func TestFlowControl(t *testing.T) {
 			}
 			w.conf.FlowControl, w.conf.Output = c.setting, OutputLimit{Hard: 8 * mb, Soft: 4 * mb, SoftFor: time.Second}
 			r, write := w.online(2), make([]byte, 10<<10)
+			if c.noLoss {
+				r.copyID = "aa"
+				w.ackTo(r, w.stream.Offset())
+				w.proposedSet()
+				w.commitProposal(1, 1)
+			}
 			var longest, waited time.Duration
 			for at := time.Duration(0); at < 6*time.Second && len(w.replicas) > 0; at += tick {
 				if waited += tick; !w.Throttled() {

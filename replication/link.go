@@ -52,6 +52,7 @@ type link struct {
 	downSince time.Time // zero if the link is up or has never been up
 	sentAck   Offset    // the offset of the last ACK
 	check     linkCheck
+	stall     linkStall
 	id        string // identifies this replica to its master across connections; see Node.Syncs
 
 	ackRequested bool // a REPLCONF GETACK has arrived since the last ACK

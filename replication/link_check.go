@@ -73,6 +73,7 @@ func (n *Node) WantsHeartbeats(now time.Time) bool {
 
 // CheckLink reopens the link to the master if the heartbeat b shows that it no longer carries data.
 func (n *Node) CheckLink(b MasterBeat, now time.Time) {
+	n.link.noteBeat(&b, n.noLoss.copyID, now)
 	c := &n.link.check
 	if b.Busy >= maxMasterBusy || b.Loading || now.Sub(c.lastBeat) > maxBeatGap {
 		c.stream, c.acks, c.attempt = stall{}, stall{}, stall{}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/encoding/rdb"
+	"github.com/vedette-ha/vedette/internal/info"
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
@@ -50,6 +51,9 @@ func (n *Node) Sync(c Caller, p Peer, args [][]byte, now time.Time) (*Replica, e
 		return nil, err
 	}
 	r := &Replica{Owner: c.Owner, peer: p, host: hostOf(c.Addr), legacySync: q.Old, progressAt: now}
+	if wait := n.noLoss.overruns.wait(r, now); wait > 0 && n.stream.Decide(q) != Continues && n.canSpareOutsiders(now) {
+		return nil, resp.Errorf("NOMASTERLINK %s: retry in %d s", info.SyncPostponed, wholeSeconds(wait)+1)
+	}
 	n.logf(Notice, "Replica %s asks for synchronization", r.Name())
 	if err != nil {
 		n.logf(Warning, "Replica %s asks for synchronization but with a wrong offset", r.Name())
@@ -297,6 +301,7 @@ func (n *Node) countOnline(good func(*Replica) bool) (c int) {
 func (n *Node) replicasCron(now time.Time) {
 	n.expected.cron(now)
 	n.guard.expireReports(now)
+	n.noLoss.overruns.expire(n.replicas, now)
 	n.ping(now)
 	n.eachConsumer(func(r *Replica) {
 		if r.state == WaitStart || (r.state == WaitEnd && r.sync.Target == ToFile) {
@@ -329,6 +334,7 @@ func (n *Node) enforceOutputLimits(now time.Time) {
 		if n.exceedsOutputLimit(r, now) {
 			n.logf(Warning, "Client %s closed for overcoming of output buffer limits.", r.Name())
 			n.stats.Overruns++
+			n.noLoss.overruns.add(r, n.opt.Log, now)
 			if n.drop(r, now); r.lag(now) <= absentAfter {
 				n.stream.retention.close(r.Name()) // it is too slow, not absent
 				n.stream.trim()
@@ -337,18 +343,18 @@ func (n *Node) enforceOutputLimits(now time.Time) {
 	})
 }
 
-// backlogOf returns the unsent bytes that count toward r's output limit. One large command is exempt,
-// because its size says nothing about whether r is keeping up. So is what r missed while it was absent.
-func (n *Node) backlogOf(r *Replica) int64 {
+// backlog returns the unsent bytes that count toward r's output limit. One large command is exempt,
+// because its size says nothing about whether r is keeping up. So is what is retained for r.
+func (r *Replica) backlog() int64 {
 	if r.cursor == nil || r.cursor.catchUp != nil {
 		return r.Memory()
 	}
-	return r.Pending() - n.stream.large.largestAfter(r.cursor.pos)
+	return r.Pending() - r.cursor.s.large.largestAfter(r.cursor.pos)
 }
 
 // exceedsOutputLimit is false while flow control makes the lag of r shrink.
 func (n *Node) exceedsOutputLimit(r *Replica, now time.Time) bool {
-	lim, pending := n.conf.Output, n.backlogOf(r)
+	lim, pending := n.conf.Output, r.backlog()
 	above := func(limit int64) bool {
 		return limit > 0 && pending > max(limit, n.conf.BacklogSize) && !r.flow.shrinksLag(limit)
 	}

@@ -110,7 +110,10 @@ func (n *Node) Tick(now time.Time) {
 		n.replicasCron(now)
 	}
 	n.stream.setRetaining(n.IsMaster() && (n.guard.monitored || n.noLoss.enabled))
-	n.stream.limitRetention(&n.conf, n.consumers, now, n.drop)
+	n.stream.limitRetention(&n.conf, n.consumers, now, func(r *Replica) {
+		n.noLoss.overruns.add(r, n.opt.Log, now)
+		n.drop(r, now)
+	})
 	n.repeatInitialAck(now)
 	n.repeatAckDuringLarge()
 	n.announceConfirmed(now)

@@ -81,6 +81,9 @@ type masterState struct {
 	disks          map[string]*replicaDisk // by copy ID
 	losses         map[string]*linkLoss    // by copy ID
 
+	stalledAt [maxExcusedStalls]time.Time // when the latest stalls of the event loop ended, oldest first
+	overruns  overruns
+
 	acks          ackHistory
 	lastCheck     time.Time // when members were last checked for ACK timeouts
 	lastConfirmed Offset    // confirmed at that time
@@ -339,6 +342,9 @@ func (n *Node) appendNoLossInfo(b []byte, now time.Time) []byte {
 	}
 	if lossy := n.lossyReplicas(); lossy != nil {
 		line("noloss_lossy", joinCopies(lossy))
+	}
+	if lagging := laggingOutsiders(n.replicas, n.stream.Offset()); lagging != nil {
+		line("noloss_lagging", joinCopies(lagging))
 	}
 	if k.proposal != nil {
 		line("noloss_wish", joinCopies(k.proposal))

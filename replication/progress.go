@@ -1,6 +1,7 @@
 package replication
 
 import (
+	"cmp"
 	"slices"
 	"time"
 )
@@ -9,15 +10,16 @@ import (
 //
 //   - A member is silent if it owes an ACK and has acknowledged nothing new for ackTimeout. Only silence makes
 //     the master reject commands.
-//   - A member lags if it lacks a write that another member acknowledged ackTimeout ago. Removing it then helps,
-//     which it would not if all were equally slow.
-//   - Neither counts the time in which the master stalled, or the member was working on a large command.
+//   - A member lags if it was overtaken ackTimeout ago: it lacks a write that enough others have to confirm it.
+//     Removing it then helps, which it would not if all were equally slow.
+//   - Neither counts the time in which the master stalled, or the member was working on a large command. For an
+//     overtaken member, both excuses are limited, however steady its progress.
 
-// maxExcusedStalls is how many stalls of the master a member may pass without progress. The master reads ACKs
-// between them, so further stalls do not explain the silence, and must not keep a dead replica in the set.
+// maxExcusedStalls is how many stalls of the master a member may pass without progress, or after it was
+// overtaken. The master reads ACKs between them, so further stalls do not explain the delay.
 const maxExcusedStalls = 4
 
-// ackHistory records when the fastest member reached each offset, oldest first.
+// ackHistory records when enough members to confirm a write reached each offset, oldest first.
 type ackHistory []ackMark
 
 type ackMark struct {
@@ -25,30 +27,31 @@ type ackMark struct {
 	at     time.Time
 }
 
-// ackMarksPerTimeout is the resolution of an ackHistory, and bounds its length.
-const ackMarksPerTimeout = 32
+// The resolution and the maximum length of an ackHistory.
+const ackMarksPerTimeout, maxAckMarks = 32, 2048
 
-// record adds an offset. Of the marks that are older than timeout, it keeps the newest.
-func (h *ackHistory) record(offset Offset, timeout time.Duration, now time.Time) {
+// record adds an offset. It drops the marks up to confirmed, which all members have passed.
+func (h *ackHistory) record(offset, confirmed Offset, timeout time.Duration, now time.Time) {
 	marks := *h
 	switch last := len(marks) - 1; {
 	case last >= 0 && offset <= marks[last].offset:
 	case last >= 0 && now.Sub(marks[last].at) < timeout/ackMarksPerTimeout:
 		marks[last].offset = offset
 	default:
-		for len(marks) > 1 && now.Sub(marks[1].at) >= timeout {
+		for len(marks) >= maxAckMarks || len(marks) > 0 && marks[0].offset <= confirmed {
 			marks = slices.Delete(marks, 0, 1)
 		}
 		*h = append(marks, ackMark{offset, now})
 	}
 }
 
-// passedAt returns when the fastest member passed offset, or the zero time if it has not.
-func (h ackHistory) passedAt(offset Offset) (at time.Time) {
-	for i := len(h) - 1; i >= 0 && h[i].offset > offset; i-- {
-		at = h[i].at
+// passedAt returns when enough members passed offset, or the zero time if they have not.
+func (h ackHistory) passedAt(offset Offset) time.Time {
+	i, _ := slices.BinarySearchFunc(h, offset+1, func(m ackMark, o Offset) int { return cmp.Compare(m.offset, o) })
+	if i == len(h) {
+		return time.Time{}
 	}
-	return at
+	return h[i].at
 }
 
 // ackProgress is a master's record of one member's ACKs.
@@ -56,7 +59,7 @@ type ackProgress struct {
 	wasConnected bool      // it has been connected during this term
 	acked        Offset    // the highest offset that it has acknowledged on any connection
 	waitingSince time.Time // when it last made progress, or began to owe an ACK; zero if it is caught up
-	behindSince  time.Time // since when it lacks a write that another member has; zero if it does not
+	behindSince  time.Time // when it was overtaken; zero if it is not behind
 	excusedAt    time.Time // the end of the latest delay that does not count as lag
 	stalls       int       // of the master, since its last progress
 	// barrier is the masterState.barrier that its reconnection caused. Until it gets there, its ACKs release no reply.
@@ -86,8 +89,12 @@ func (n *Node) trackProgress(now time.Time) {
 			if k.lastCheck.Sub(m.waitingSince) < k.ackTimeout+removalGracePeriod {
 				m.waitingSince = time.Time{}
 			}
-			m.excusedAt = now
+			if m.behindSince.IsZero() || !m.behindSince.Before(k.stalledAt[0]) {
+				m.excusedAt = now
+			}
 		}
+		copy(k.stalledAt[:], k.stalledAt[1:])
+		k.stalledAt[maxExcusedStalls-1] = now
 	}
 	if k.hasStalled(now) || k.confirmed > k.lastConfirmed {
 		k.progressAt = now
@@ -108,17 +115,15 @@ func (n *Node) ProgressAt(now time.Time) time.Time {
 // trackMemberAcks records how long the master has been waiting for each member's ACK.
 func (n *Node) trackMemberAcks(now time.Time) {
 	k := &n.noLoss
-	var fastest Offset
-	if k.minReplicas == 0 {
-		fastest = n.stream.Offset() // the master could reply alone
-	}
+	offsets := append(make([]Offset, 0, maxMembers+1), n.stream.Offset())
 	for _, m := range k.members {
 		if m.ID != k.copyID {
 			n.trackMember(m, now)
-			fastest = max(fastest, m.acked)
+			offsets = append(offsets, m.acked)
 		}
 	}
-	k.acks.record(fastest, k.ackTimeout, now)
+	slices.Sort(offsets)
+	k.acks.record(offsets[max(len(offsets)-1-k.minReplicas, 0)], k.confirmed, k.ackTimeout, now)
 	for _, m := range k.members {
 		if m.acked < m.barrier {
 			m.behindSince = k.acks.passedAt(min(m.acked, k.confirmed))
@@ -142,7 +147,7 @@ func (n *Node) trackMember(m *member, now time.Time) {
 		addr := addrOf(r.Addr())
 		m.Addr, m.addrChanged, r.addrChecked = addr, m.addrChanged || m.Addr != addr, true
 	}
-	n.creditLargeProgress(m, r, now)
+	n.noLoss.creditLargeProgress(m, r, now)
 	if !m.wasConnected {
 		m.wasConnected, m.waitingSince, m.excusedAt, m.stalls = true, now, now, 0
 	}

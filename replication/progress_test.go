@@ -120,11 +120,12 @@ func TestLossyReplicaStaysOut(t *testing.T) {
 // On a slow link, a full socket accepts nothing for a long time although TCP delivers. Bytes that follow the
 // large command are no progress, because the kernel of a frozen replica accepts them too.
 func TestDeliveryIsProgressOnLargeCommand(t *testing.T) {
-	w, fast, r := newInSyncTrio(t)
+	w, other, r := newInSyncTrio(t)
 	w.appendLarge(4, make([]byte, mb))
 	tcp, began := TCPStats{QueuedBytes: 4 * mb}, w.now
 	for w.proposedSet() == "" && w.now.Sub(began) < time.Minute {
-		w.ackTo(fast, w.write(100*time.Millisecond))
+		w.write(100 * time.Millisecond)
+		read(other, 1<<10) // too slowly to overtake r
 		read(r, 8*mb)
 		tcp.DeliveredBytes, tcp.QueuedBytes = tcp.DeliveredBytes+mb/10, max(0, tcp.QueuedBytes-mb/10)
 		w.SampleTCP(r, tcp, w.now)
@@ -179,5 +180,50 @@ func TestRepeatedStallsExcuseNoDeadReplica(t *testing.T) {
 				t.Fatalf("after %d stalls of %v: proposed %q", i+1, stall, set)
 			}
 		}
+	}
+}
+
+// Whatever the sizes of the commands and the speed of a replica's link, a write that the other replica has waits for
+// a bounded time. A replica that the set needs stays, and causes no rejection.
+func TestOvertakenMemberIsExcusedForABoundedTime(t *testing.T) {
+	const step, limit = 10 * time.Millisecond, 1550 * time.Millisecond
+	megabyte := make([]byte, mb)
+	for seed := range uint64(100) {
+		random, needed := rand.New(rand.NewPCG(seed, 1)), seed%4 == 0
+		w, fast, slow := newInSyncTrio(t)
+		if w.conf.Output = (OutputLimit{}); needed {
+			w.noLoss.minReplicas = 2
+		}
+		var unacked []ackMark
+		for i, size, rate := 0, 1<<random.IntN(9), 12_500<<random.IntN(8); i < 1000 && w.proposedSet() == ""; i++ {
+			if i == 0 || random.IntN(30) == 0 {
+				w.appendLarge(size, megabyte)
+			}
+			unacked = append(unacked, ackMark{w.write(step), w.now})
+			read(fast, 1<<30)
+			w.ackTo(fast, w.stream.Offset())
+			for read(slow, rate); len(unacked) > 0 && unacked[0].offset <= slow.cursor.pos; unacked = unacked[1:] {
+				w.ackTo(slow, unacked[0].offset)
+			}
+			if w.Confirmed(); w.Obstacle(w.now) != "" || !needed && len(unacked) > 0 && w.now.Sub(unacked[0].at) > limit {
+				t.Fatalf("seed %d: a write has waited for %v; obstacle %q", seed, w.now.Sub(unacked[0].at), w.Obstacle(w.now))
+			}
+		}
+		if got := w.proposedSet(); got != "" && (needed || got != "me aa") {
+			t.Errorf("seed %d: proposed %q", seed, got)
+		}
+	}
+}
+
+func TestRepeatedStallsExcuseNoOvertakenReplica(t *testing.T) {
+	w, fast, slow := newInSyncTrio(t)
+	var written []Offset
+	for i := 0; w.proposedSet() != "me aa"; i++ {
+		if i > 20 {
+			t.Fatal("the replica is still in sync")
+		}
+		written = append(written, w.write(stallThreshold))
+		w.ackTo(fast, written[i])
+		w.ackTo(slow, written[i/3])
 	}
 }

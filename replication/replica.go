@@ -55,6 +55,7 @@ type Replica struct {
 	softSince  time.Time // when it exceeded the soft output limit; zero while below it
 	large      largeTransfer
 	flow       flow
+	unpaced    bool // it is an outsider that flow control ignores
 	tcp        transport
 	written    int64 // bytes sent since SYNC or PSYNC
 

@@ -37,6 +37,7 @@ type retention struct {
 	log     Log
 
 	enabled   bool
+	hasRoom   bool // the disk had enough free space at the last tick
 	slots     []slot
 	shared    bool       // the last announcement in the stream listed slots
 	spool     *spool.Log // ends where the backlog starts; nil if nothing is retained
@@ -135,11 +136,11 @@ func (t *retention) trim(backlog *ring, keep, from Offset) {
 }
 
 // fault returns the reason why the retained bytes must be discarded, or nil.
-func (t *retention) fault(retained int64, hasRoom bool) error {
+func (t *retention) fault(retained int64) error {
 	switch memory := t.memory(); {
 	case t.spool == nil:
 		return nil
-	case !hasRoom && retained > spool.MemoryBudget:
+	case !t.hasRoom && retained > spool.MemoryBudget:
 		return errDiskSpace
 	case memory <= maxSpillLag:
 		t.maxMemory = 0
@@ -188,23 +189,24 @@ func (s *Stream) setRetaining(on bool) {
 }
 
 // limitRetention runs on every tick. It calls drop for each consumer whose position is no longer retained.
-func (s *Stream) limitRetention(conf *Config, consumers []*Replica, now time.Time, drop func(*Replica, time.Time)) {
+func (s *Stream) limitRetention(conf *Config, consumers []*Replica, now time.Time, drop func(*Replica)) {
 	t := &s.retention
 	if !t.enabled && t.spool == nil {
 		return
 	}
 	dataset, free := t.space()
-	limit, hasRoom := max(dataset, minRetainedBytes), free < 0 || free >= dataset+diskReserve
-	err := t.fault(s.retained(), hasRoom)
+	t.hasRoom = free < 0 || free >= dataset+diskReserve
+	limit, err := max(dataset, minRetainedBytes), t.fault(s.retained())
 	for _, r := range slices.Clone(consumers) {
 		if r.cursor == nil {
 			continue
 		}
-		if behind := int64(s.ring.first - r.cursor.pos); behind > max(limit, conf.Output.Hard) || behind > 0 && err != nil {
+		behind := int64(s.ring.first - r.cursor.pos)
+		if behind-s.large.largestAfter(r.cursor.pos) > max(limit, conf.Output.Hard) || behind > 0 && err != nil {
 			t.log.printf(Warning, "Disconnecting replica %s: the stream that it lacks cannot be retained", r.Name())
-			drop(r, now)
-		} else if r.streaming && t.enabled && hasRoom && conf.Output.Hard > 0 && r.isAbsent(now) {
-			r.cursor.beginCatchUp()
+			drop(r)
+		} else if r.streaming && conf.Output.Hard > 0 && r.isAbsent(now) {
+			t.takeOver(r)
 		}
 	}
 	if err != nil {
@@ -213,6 +215,13 @@ func (s *Stream) limitRetention(conf *Config, consumers []*Replica, now time.Tim
 	}
 	t.expire(s.ring.first-Offset(limit), conf.BacklogTTL, now)
 	s.trim()
+}
+
+// takeOver retains the output of the connected consumer r, if it can, so that the output limit no longer applies.
+func (t *retention) takeOver(r *Replica) {
+	if t.enabled && t.hasRoom && r.cursor != nil && r.resumes() {
+		r.cursor.beginCatchUp()
+	}
 }
 
 // isAbsent reports whether output is piling up for a consumer that is silent, and not because of a large command.

@@ -18,7 +18,10 @@ func DescribeDetection(d *topology.Detection) string {
 	case d.Fallback != "":
 		return text + ", because fast-detection has no effect: " + d.Fallback
 	case d.FalseVerdicts > 0:
-		return fmt.Sprintf("%s, raised by %s", text, plural.Count(d.FalseVerdicts, "recent false verdict"))
+		text = fmt.Sprintf("%s, raised by %s", text, plural.Count(d.FalseVerdicts, "recent false verdict"))
+	}
+	if d.LinkBackoff > 0 {
+		text += "; a degraded link causes no further failover for " + human.Duration(d.LinkBackoff)
 	}
 	return text
 }
@@ -43,7 +46,7 @@ func (ck *checker) checkVerdict(s *topology.Server, subject string) *Finding {
 	switch ck.f.Detection.Verdict {
 	case topology.VerdictIsolated:
 		return ck.report(KindMasterDown, s.Addr, subject+" is partitioned from its replicas, and can acknowledge no write.").
-			advise("Check the network between the data servers.")
+			advise("Check the network between the data servers, also for packet loss and a wrong MTU.")
 	case topology.VerdictDisk:
 		return ck.report(KindMasterDown, s.Addr, subject+" is stuck on its disk: a write or fsync has not returned.").
 			advise("Check its disk.")

@@ -219,6 +219,17 @@ func masterFaults() []faultCase {
 		{name: "a replica with a slow disk has left the in-sync set", edit: func(f *topology.Set) {
 			f.Copies, f.Replicas[1].Copy = &topology.Copies{State: "degraded", Need: 2, Have: 2}, topology.CopySlow
 		}, kind: KindDiskSlow, cause: "The replica 10.0.0.3:6379 is not in the in-sync set: its disk is much slower", advice: "rejoins automatically"},
+		{name: "a replica with a slow link has left the in-sync set", edit: func(f *topology.Set) {
+			f.Copies, f.Replicas[1].Copy = &topology.Copies{State: "degraded", Need: 2, Have: 2}, topology.CopyBehind
+			f.Replicas[1].CopyID, f.Master.Info.NoLoss.Lagging = "bb", info.ParseServer("noloss_lagging:10.0.0.3:6379=bb\r\n", f.At).NoLoss.Lagging
+		}, kind: KindLag, cause: "The replica 10.0.0.3:6379 has fallen behind its master", advice: "bandwidth"},
+		{name: "a replica's full syncs back off", edit: func(f *topology.Set) {
+			r := &f.Replicas[1]
+			r.LinkUp, r.LinkDown, r.Info.LinkError = false, -1, "NOMASTERLINK "+info.SyncPostponed
+		}, kind: KindLinkDown, cause: "The replica 10.0.0.3:6379 is disconnected", advice: "bandwidth"},
+		{name: "flow control slows writers down", edit: func(f *topology.Set) {
+			f.Master.Info.Traffic = info.ParseServer("repl_throttled_by:10.0.0.3:6379\r\n", f.At).Traffic
+		}, kind: KindSlowReplica, cause: "The replica 10.0.0.3:6379 lags, so the master 10.0.0.1:6379 slows its writers down", advice: "bandwidth"},
 		{name: "too few replicas for writes", edit: func(f *topology.Set) { f.Master.Info.GoodReplicas = 0 },
 			kind: KindFewReplicas, cause: "The master 10.0.0.1:6379 rejects writes with NOREPLICAS", advice: "CONFIG SET min-replicas-to-write 0"},
 		{name: "chained replica does not count toward min-replicas-to-write", edit: func(f *topology.Set) {

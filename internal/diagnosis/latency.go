@@ -17,6 +17,11 @@ import (
 // checkRequests reports the server's verdict on its requests, and returns false if there is none.
 func (ck *checker) checkRequests(s *topology.Server, subject string) bool {
 	slow := &s.Info.Traffic.Slow
+	if addr := s.Info.Traffic.ThrottledBy; addr != "" {
+		ck.report(KindSlowReplica, addr, fmt.Sprintf("The replica %s lags, so %s slows its writers down (repl-flow-control).", addr, human.LowerFirst(subject))).
+			advise("Check that replica's load and the bandwidth of its link to the master. To see how long writers have waited", cliCommand(s.Addr, "INFO replication"))
+		return true
+	}
 	if slow.Cause == "" {
 		return false
 	}

@@ -356,6 +356,10 @@ func (ck *checker) checkReplication(s *topology.Server, subject string) {
 	case listed && link.Online && link.AckAge > maxAckAge:
 		ck.report(KindNoAcks, s.Addr, fmt.Sprintf("The master has received no acknowledgment from the replica %s for %s.", s.Addr, human.Duration(link.AckAge))).
 			advise("Check the replica's load and its network path to the master.")
+	case slices.ContainsFunc(m.Info.NoLoss.Lagging, func(c info.Copy) bool { return c.ID == s.CopyID }):
+		ck.report(KindLag, s.Addr, subject+" has fallen behind its master, and is not in the in-sync set.").
+			impact("Writes do not wait for it.").
+			advise("Check the replica's load and the bandwidth of its link to the master. It rejoins automatically once it has caught up.")
 	case s.LinkUp && s.Lag >= maxLag, !s.LagKnown && listed && link.Online && lag > maxLagBytes:
 		behind := human.Size(lag)
 		if s.LagKnown {
@@ -447,6 +451,9 @@ func (ck *checker) reportLinkDown(s *topology.Server, subject string) {
 		f.reclassify(KindMasterAuth)
 		f.Cause = fmt.Sprintf("%s cannot authenticate with its master: masterauth is wrong or missing (%s).", subject, reason)
 		f.advise("Set the master's password on the replica", ck.masterAuthCommand(s.Addr))
+	case strings.Contains(reason, info.SyncPostponed):
+		f.impact("It keeps falling behind, so the master postpones its next full sync. Writes do not wait for it.").
+			advise("Check the replica's load and the bandwidth of its link to the master.")
 	case reason == "" && ck.f.Master.Trend.BadLogins >= authFailuresWarn:
 		f.reclassify(KindMasterAuth)
 		f.Cause = subject + " cannot authenticate with its master, which reports repeated authentication failures: masterauth is wrong or missing."

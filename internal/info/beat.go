@@ -47,6 +47,9 @@ type Beat struct {
 	// MasterBeats reports that Master has sent this replica heartbeats and has not refused them since.
 	// Otherwise a MasterSilence of up to repl-ping-replica-period is normal.
 	MasterBeats bool `json:",omitzero"`
+	// LinkStall is how long a replica in no-loss mode has received nothing new, although Master has sent more,
+	// lacks its acknowledgement, or cannot be heard. It is as old as Awaits, and valid only with MasterBeats.
+	LinkStall time.Duration `json:",omitzero"`
 }
 
 // Acks lists copy IDs, each with the offset that it has acknowledged, as id:offset;id:offset.
@@ -129,6 +132,7 @@ func (b Beat) Append(out []byte) []byte {
 	text("master", b.Master)
 	number("master_silence_usec", b.MasterSilence.Microseconds())
 	flag("master_beats", b.MasterBeats)
+	number("link_stall_usec", b.LinkStall.Microseconds())
 	return out
 }
 
@@ -151,6 +155,7 @@ func ParseBeat(line string) (Beat, error) {
 		DiskWait: micros(p["disk_wait_usec"]), ReplicaWait: micros(p["replica_wait_usec"]),
 		Awaits: Acks(text("awaits")), Syncs: Acks(text("syncs")), WriteFault: WriteFault(text("write_fault")),
 		Master: text("master"), MasterSilence: micros(p["master_silence_usec"]), MasterBeats: p["master_beats"] == "1",
+		LinkStall: micros(p["link_stall_usec"]),
 	}
 	if b.RunID == "" {
 		return Beat{}, ErrBadBeat

@@ -31,6 +31,8 @@ type Standing struct {
 	Joining []Copy `json:"-"`
 	// Unsynced is the length of the stream that a master which needs no replica has yet to fsync, in bytes.
 	Unsynced int64 `json:"-"`
+	// Lagging lists the replicas outside the in-sync set that are far behind, and that writes do not wait for.
+	Lagging []Copy `json:",omitzero"`
 }
 
 // FileNoLossMarker names the file with a server's copy ID in [Server.FileFaults].
@@ -38,6 +40,9 @@ const FileNoLossMarker = "no-loss marker file"
 
 // WhyDisconnected is the [Standing.Why] of a removal that the master requests without waiting for a timeout.
 const WhyDisconnected = "has lost its connection to the master"
+
+// SyncPostponed is part of a master's reply to PSYNC while a replica's full syncs back off.
+const SyncPostponed = "Full sync postponed, because this replica keeps falling behind"
 
 // Copy identifies a member of the in-sync set. A server that loses its data gets a new ID.
 type Copy struct {
@@ -90,6 +95,8 @@ func (n *Standing) parse(f Field) {
 		n.Unsynced = count(value)
 	case "noloss_slow":
 		n.Slow = parseCopies(value)
+	case "noloss_lagging":
+		n.Lagging = parseCopies(value)
 	case "noloss_wish":
 		n.Wish = parseCopies(value)
 	case "noloss_wish_reason":

@@ -107,6 +107,7 @@ type Traffic struct {
 	Measured      bool // false for Redis and older versions
 	Reads, Writes Requests
 	Slow          SlowRequests `json:",omitzero"`
+	ThrottledBy   string       `json:",omitzero"` // the replica for which repl-flow-control slows writers down
 }
 
 func (t *Traffic) parse(f Field) {
@@ -115,6 +116,8 @@ func (t *Traffic) parse(f Field) {
 		t.Measured, t.Reads = true, parseRequests(Pairs(f.Value))
 	case "recent_requests_write":
 		t.Writes = parseRequests(Pairs(f.Value))
+	case "repl_throttled_by":
+		t.ThrottledBy = f.Value
 	case "slow_requests":
 		t.Slow = parseSlowRequests(Pairs(f.Value))
 	}

@@ -11,7 +11,7 @@ const (
 	VerdictNone         Verdict = ""
 	VerdictExited       Verdict = "exited"       // the process has ended
 	VerdictSilent       Verdict = "silent"       // neither the sentinel nor the replicas hear the master
-	VerdictIsolated     Verdict = "isolated"     // the sentinel hears the master, but its replicas do not
+	VerdictIsolated     Verdict = "isolated"     // the master runs, but its heartbeats or its stream do not reach its replicas
 	VerdictDisk         Verdict = "disk"         // the master waits for its disk
 	VerdictDiskError    Verdict = "disk-error"   // the master's disk is full, or its writes fail
 	VerdictBusy         Verdict = "busy"         // the process runs, but is occupied by a command or script
@@ -38,6 +38,8 @@ type Detection struct {
 	SilentWait time.Duration `json:"silent_wait_ns,omitempty"`
 	// FalseVerdicts is the number of recent false verdicts, each of which has doubled SilentWait.
 	FalseVerdicts int `json:"false_verdicts,omitempty"`
+	// LinkBackoff is for how much longer a degraded link causes no failover, because one has been tried.
+	LinkBackoff time.Duration `json:"link_backoff_ns,omitempty"`
 }
 
 // Fast reports whether heartbeats decide when the master is down.

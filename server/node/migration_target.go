@@ -114,7 +114,7 @@ func (n *Node) replicasToAwait(downFormat string) (int, error) {
 	known := slices.DeleteFunc(n.Replicas(n.Myself()), func(r *cluster.Node) bool { return r.Flags&cluster.NoFailover != 0 })
 	switch {
 	case n.repl.Keeping():
-		return online, nil
+		return min(online, len(n.repl.AwaitedReplicas())), nil
 	case online >= len(known): // ignore extra unresponsive connections left by a replica that changed address
 		return max(len(known), min(online, n.repl.GoodReplicas(n.loop.Now()))), nil
 	}

@@ -31,6 +31,7 @@ type heartbeats struct {
 	refusal string        // why the server sends none
 	// resumedAt is when the heartbeats began, or resumed after a silence.
 	resumedAt time.Time
+	link      linkQuality
 	// failingSince is when the server began to report that its writes fail. It is zero if they do not.
 	failingSince time.Time
 	// foundSilent is set if the process that sent last was then found silent, and no wider partition
@@ -62,17 +63,25 @@ func (w *Watch) Heartbeat(n *Server, b *info.Beat) (relevant bool) {
 	if b.WriteFault != info.WriteOK && b.WriteFault != info.WriteDiskHung {
 		failingSince = cmp.Or(old.failingSince, w.Now())
 	}
-	n.beats = heartbeats{last: *b, master: master, at: w.Now(), stalled: w.mon.clock.Stalled(), resumedAt: resumedAt, failingSince: failingSince}
+	if old.subscribed() {
+		old.link.noteBeat(w.Now().Sub(old.at)-(w.mon.clock.Stalled()-old.stalled), w.Now())
+	}
+	n.beats = heartbeats{last: *b, master: master, at: w.Now(), stalled: w.mon.clock.Stalled(), resumedAt: resumedAt,
+		link: old.link, failingSince: failingSince}
+	if b.LinkStall > 0 {
+		w.probeSuccessors()
+	}
 	return wasSuspected || w.suspectedByHeartbeats()
 }
 
 func (rs *ReplicaSet) suspectedByHeartbeats() bool {
-	return rs.Master.SDown.Verdict.FromHeartbeats() || rs.suspectHeartbeats(rs.Master).Verdict != topology.VerdictNone || rs.awaitsAllReplicas()
+	return rs.Master.SDown.Verdict.FromHeartbeats() || rs.suspectHeartbeats(rs.Master).Verdict != topology.VerdictNone ||
+		rs.awaitsAllReplicas() || degradedLink{rs}.stallsAllReplicas()
 }
 
 // MayBeIsolated reports whether the master has the verdict isolated, or shows its first signs.
 func (rs *ReplicaSet) MayBeIsolated() bool {
-	return rs.suspectHeartbeats(rs.Master).Verdict == topology.VerdictIsolated || rs.awaitsAllReplicas()
+	return rs.suspectHeartbeats(rs.Master).Verdict == topology.VerdictIsolated || rs.awaitsAllReplicas() || degradedLink{rs}.stallsAllReplicas()
 }
 
 // awaitsAllReplicas reports whether the master has begun to wait for every in-sync replica, although they
@@ -150,6 +159,12 @@ func (w *Watch) partitionedSince(t time.Time) bool {
 	return !w.mon.isMajority(reachable) || !slices.ContainsFunc(w.Servers, func(n *Server) bool {
 		return w.isWitness(n) && w.beating(n) && !n.beats.resumedAt.After(settled)
 	})
+}
+
+// pastVerdicts is what makes a sentinel slower to repeat a verdict.
+type pastVerdicts struct {
+	falseVerdicts falseVerdicts
+	linkBackoff   linkBackoff
 }
 
 // falseVerdicts counts how often a master that was found silent has turned out to be alive.
@@ -260,6 +275,7 @@ func (rs *ReplicaSet) Detection() topology.Detection {
 	d.SilentWait = s.DownAfter
 	if d.Fallback = rs.whyNoSilentVerdict(); d.Fallback == "" {
 		d.SilentWait, d.FalseVerdicts = rs.SilentWait(), rs.falseVerdicts.recent(rs.Now())
+		d.LinkBackoff = rs.linkBackoff.left(rs.Now()).Round(time.Second)
 	}
 	return d
 }

@@ -10,6 +10,7 @@ import (
 
 // UpdateSDown updates the SDOWN state of every node and peer of the set.
 func (w *Watch) UpdateSDown() {
+	w.linkBackoff.observe(w.Claim(), w.Now())
 	for _, n := range w.Servers {
 		if n.Probe {
 			continue

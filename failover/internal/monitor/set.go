@@ -39,8 +39,8 @@ type ReplicaSet struct {
 	mayHaveAliases bool     // two addresses may lead to the same server; see IsAlias
 	replIDs        []string // the master's observed replication IDs, oldest first
 	supervision    supervision
-	falseVerdicts  falseVerdicts
 	other          otherDeployment
+	pastVerdicts
 }
 
 // Now returns the time of the current event.

@@ -14,6 +14,7 @@ import (
 //	exited        its connection broke, and a new one is refused       crash-down-after-milliseconds
 //	silent        neither we nor its in-sync replicas hear the master  silent-down-after-milliseconds
 //	isolated      we hear the master, but its replicas do not          1.5 times that
+//	              or none receives its stream (degraded.go)            up to 3 times that
 //	disk          the master waits for its disk; a replica's works     disk-down-after-milliseconds
 //	disk-error    the master's writes fail; a replica's disk works     silent-down-after-milliseconds
 //	busy          heartbeats or -BUSY, but no valid reply to PING      down-after-milliseconds
@@ -44,11 +45,15 @@ func (rs *ReplicaSet) Suspect(n *Server) Suspicion {
 	if polled.Verdict == topology.VerdictUnresponsive && rs.beating(n) && n.beats.last.Busy > 0 {
 		polled.Verdict = topology.VerdictBusy
 	}
-	fast := rs.suspectHeartbeats(n)
-	if fast.Verdict != topology.VerdictNone && (polled.Verdict == topology.VerdictNone || !polled.Due().Before(fast.Due())) {
-		return fast
+	return firstDue(rs.suspectHeartbeats(n), polled)
+}
+
+// firstDue returns the evidence whose wait ends first, or a on a tie.
+func firstDue(a, b Suspicion) Suspicion {
+	if a.Verdict != topology.VerdictNone && (b.Verdict == topology.VerdictNone || !b.Due().Before(a.Due())) {
+		return a
 	}
-	return polled
+	return b
 }
 
 // suspectLink is the part of the rule that needs only PING. It applies to every server and sentinel.
@@ -72,14 +77,16 @@ func (rs *ReplicaSet) suspectLink(h *Link, current *SDown) Suspicion {
 func (rs *ReplicaSet) suspectHeartbeats(n *Server) Suspicion {
 	s := rs.Settings()
 	wait := min(rs.SilentWait()+min(n.beats.last.MayPause, s.DownAfter), s.DownAfter)
+	var unheard Suspicion
 	switch {
 	case n.stillSilent():
 		// The failover takes the witnesses away, so only the server itself can refute this verdict.
 		return Suspicion{topology.VerdictSilent, n.SDown.Since.Add(-wait), wait}
 	case n != rs.Master, !rs.fastVerdictsAllowed(), !n.beats.subscribed():
+		return Suspicion{}
 	case !rs.beating(n):
 		if rs.replicasHearNothing(wait - 2*beatInterval) {
-			return Suspicion{topology.VerdictSilent, rs.silentSince(n), wait}
+			unheard = Suspicion{topology.VerdictSilent, rs.silentSince(n), wait}
 		}
 	case n.beats.last.DiskWait >= s.DiskAfter() && rs.replicaDiskWorks():
 		return Suspicion{topology.VerdictDisk, n.beats.at.Add(-n.beats.last.DiskWait), s.DiskAfter()}
@@ -88,10 +95,10 @@ func (rs *ReplicaSet) suspectHeartbeats(n *Server) Suspicion {
 	default:
 		if since, isolated := rs.isolatedSince(); isolated {
 			// The longer wait lets the replicas try a new connection first.
-			return Suspicion{topology.VerdictIsolated, since, min(wait*3/2, s.DownAfter)}
+			unheard = Suspicion{topology.VerdictIsolated, since, min(wait*3/2, s.DownAfter)}
 		}
 	}
-	return Suspicion{}
+	return firstDue(unheard, degradedLink{rs}.suspect(wait))
 }
 
 // exited reports whether the instance's process has ended: it was seen running, its connection broke, and

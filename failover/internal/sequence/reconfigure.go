@@ -74,7 +74,8 @@ func (q *Sequence) allReconfigured() bool {
 // unsafe once the master has restarted, until its dataset is confirmed.
 func (q *Sequence) mayRepoint() bool { return q.holdsLease() && !q.Unconfirmed() }
 
-// reconfigureNext starts reconfiguring as many more replicas as parallel-syncs allows.
+// reconfigureNext starts reconfiguring as many more replicas as parallel-syncs allows. In no-loss mode, writes wait
+// for the in-sync replicas, so those wait for no other.
 func (q *Sequence) reconfigureNext() {
 	if !q.mayRepoint() {
 		return
@@ -82,8 +83,8 @@ func (q *Sequence) reconfigureNext() {
 	c := q.Claim()
 	_, underway := q.remaining()
 	for _, n := range q.Servers {
-		if underway >= q.Settings().ParallelSyncs {
-			return
+		if underway >= q.Settings().ParallelSyncs && !q.judge.InSyncMember(n) {
+			continue
 		}
 		if !q.needsReconf(n, c) || q.replicas.Get(n).step != reconfNone || n.SDown.Down || !n.Up {
 			continue

@@ -67,7 +67,7 @@ func (l *link) deliverDue(now time.Time) {
 func (l *link) nextDue() (at time.Time) {
 	for i := range l.ends {
 		e := &l.ends[i]
-		if len(e.inFlight) == 0 || !l.net.reachable(e.peer.host, e.host) {
+		if !e.mayReceive() {
 			continue
 		}
 		if due := e.inFlight[0].due; at.IsZero() || due.Before(at) {
@@ -103,14 +103,26 @@ func (e *end) send(s segment, now time.Time) {
 	if n := len(p.inFlight); n > 0 && s.due.Before(p.inFlight[n-1].due) {
 		s.due = p.inFlight[n-1].due
 	}
+	if rate := e.link.net.path(e.host, p.host).BytesPerSecond; rate > 0 {
+		s.due = s.due.Add(time.Duration(len(s.data)) * time.Second / time.Duration(rate))
+	}
 	p.inFlight = append(p.inFlight, s)
 	p.bytes += len(s.data)
+}
+
+// mayReceive reports whether a segment is in flight, and the path lets it pass.
+func (e *end) mayReceive() bool {
+	if len(e.inFlight) == 0 || !e.link.net.reachable(e.peer.host, e.host) {
+		return false
+	}
+	mtu := e.link.net.path(e.peer.host, e.host).MTU
+	return mtu == 0 || len(e.inFlight[0].data) <= mtu
 }
 
 // receive processes the next segment if it is due and the path is not partitioned, and reports whether
 // it did.
 func (e *end) receive(now time.Time) bool {
-	if len(e.inFlight) == 0 || now.Before(e.inFlight[0].due) || !e.link.net.reachable(e.peer.host, e.host) {
+	if !e.mayReceive() || now.Before(e.inFlight[0].due) {
 		return false
 	}
 	s := e.inFlight[0]

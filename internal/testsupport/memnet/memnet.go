@@ -23,6 +23,24 @@ type Network struct {
 type path struct {
 	cut           bool
 	delay, jitter time.Duration
+	Degradation
+}
+
+// Degradation describes a path that works badly. The zero value is a healthy path.
+type Degradation struct {
+	BytesPerSecond int     // limits each connection
+	Loss           float64 // as for [Network.Lose], with Linux's minimum retransmission timeout
+	MTU            int     // a larger write is held, with all that follows it, as in an MTU black hole
+}
+
+const minRetransmit = 200 * time.Millisecond
+
+// Degrade applies d to both directions between two hosts, until [Network.HealAll].
+func (n *Network) Degrade(a, b string, d Degradation) {
+	n.change(func() {
+		n.path(n.host(a), n.host(b)).Degradation = d
+		n.path(n.host(b), n.host(a)).Degradation = d
+	})
 }
 
 // New returns an empty network. seed makes its jitter deterministic.
@@ -80,11 +98,11 @@ func (n *Network) Forget(a, b string) {
 	})
 }
 
-// HealAll removes all partitions.
+// HealAll removes all partitions and degradations.
 func (n *Network) HealAll() {
 	n.change(func() {
 		for _, p := range n.paths {
-			p.cut = false
+			p.cut, p.Degradation = false, Degradation{}
 		}
 	})
 }
@@ -171,7 +189,11 @@ func (n *Network) latency(from, to *Host) time.Duration {
 	if p.jitter > 0 {
 		d += time.Duration(n.rand.Int64N(int64(p.jitter)))
 	}
-	for timeout := n.retransmit; n.loss > 0 && n.rand.Float64() < n.loss; timeout *= 2 {
+	loss, timeout := n.loss, n.retransmit
+	if p.Loss > 0 {
+		loss, timeout = p.Loss, minRetransmit
+	}
+	for ; loss > 0 && n.rand.Float64() < loss; timeout *= 2 {
 		d += timeout
 	}
 	return d

@@ -59,8 +59,11 @@ func (v *Vitals) SetCommand(name *string) {
 	}
 }
 
-// Replicas holds the fields of [info.Beat] by which replicas check their links.
-type Replicas struct{ Awaits, Syncs info.Acks }
+// Replicas holds the fields of [info.Beat] that describe the replication links.
+type Replicas struct {
+	Awaits, Syncs info.Acks
+	LinkStall     time.Duration
+}
 
 // SetReplicas publishes r.
 func (v *Vitals) SetReplicas(r Replicas) { v.replicas.Store(&r) }
@@ -127,7 +130,7 @@ func (v *Vitals) Beat() info.Beat {
 		b.MayPause = max(b.MayPause, b.Busy) // copying what a command has built takes no longer than building it
 	}
 	if r := v.replicas.Load(); r != nil {
-		b.Awaits, b.Syncs = r.Awaits, r.Syncs
+		b.Awaits, b.Syncs, b.LinkStall = r.Awaits, r.Syncs, r.LinkStall
 	}
 	awaited, overdue := v.Disk.Overdue(v.Now())
 	if b.DiskWait = awaited; awaited == 0 {

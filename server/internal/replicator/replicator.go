@@ -58,6 +58,7 @@ type Driver struct {
 
 	woken     atomic.Bool // snapshot data is ready to send to replicas
 	resumable bool        // the replication ID and offset were loaded with the dataset, which allows a partial resync
+	paused    bool        // the server does not read from its master
 	diverged  bool        // a replicated command failed in this event-loop iteration
 }
 
@@ -122,7 +123,8 @@ func (d *Driver) tick() {
 	d.NoLossMode.Refresh()
 	d.Gate.UpdateMarker()
 	d.Node.Tick(d.loop.Now())
-	d.Vitals.SetReplicas(beats.Replicas{Awaits: d.Node.AwaitedAcks(), Syncs: d.Node.Syncs()})
+	d.Vitals.SetReplicas(beats.Replicas{Awaits: d.Node.AwaitedAcks(), Syncs: d.Node.Syncs(),
+		LinkStall: d.Node.SampleLinkStall(d.paused, d.loop.Now())})
 	d.Apply()
 }
 
@@ -131,6 +133,7 @@ func (d *Driver) Step(linkPaused bool) {
 	if d.woken.CompareAndSwap(true, false) {
 		d.host.WakeReplicas()
 	}
+	d.paused = linkPaused
 	d.Link.SendDueAck()
 	d.Link.WatchMaster(linkPaused)
 	d.Node.Turn(d.loop.Now())

@@ -4,6 +4,7 @@
 package shutdown
 
 import (
+	"slices"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -205,10 +206,14 @@ const (
 	pollInterval = 10 * time.Millisecond
 )
 
-// replicasHave reports whether every replica has acknowledged the given offset.
+// replicasHave reports whether every replica has acknowledged the given offset. If some are in the in-sync set, the
+// others do not count.
 func (s *Sequence) replicasHave(at replication.Offset) bool {
-	n := len(s.repl.Replicas())
-	return n == 0 || s.repl.AckedBy(at) == n
+	replicas := s.repl.AwaitedReplicas()
+	if len(replicas) == 0 {
+		replicas = s.repl.Replicas()
+	}
+	return !slices.ContainsFunc(replicas, func(r *replication.Replica) bool { return !r.Acked(at, false) })
 }
 
 // awaitReplicas polls until the replicas catch up or the deadline passes, then finishes the shutdown.
