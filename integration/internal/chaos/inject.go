@@ -45,6 +45,8 @@ func (w *world) inject(ctx context.Context, f schedule.Fault, roles []*node) {
 			defer w.beginOutage(n)()
 		}
 		w.partition(ctx, f, nodes, resolve(f.Peers))
+	case schedule.SlowLink, schedule.LossyLink, schedule.BlackHole:
+		w.degradeLinks(ctx, f, roles[schedule.Master], n, resolve(f.Peers))
 	case schedule.SlowFsync:
 		w.slowFsync(ctx, f, nodes)
 	case schedule.FullDisk:

@@ -82,6 +82,10 @@ func guarantee(f schedule.Fault) judge.Guarantee {
 		return judge.LinkFails
 	case f.Kind == schedule.Link:
 		return judge.ProxyLinkFails
+	case f.Kind.DegradesLinks() && master:
+		return judge.MasterLink
+	case f.Kind.DegradesLinks():
+		return judge.ReplicaLink
 	case f.Kind == schedule.FullDisk:
 		return judge.MasterDiskFails
 	case f.Kind == schedule.HungDisk && master:
@@ -125,6 +129,9 @@ func (w *proxiedSet) checkPauses(faults []singleFault, stalls *stallMeter) {
 		return // the limits are those of this version
 	}
 	for _, f := range faults {
+		if f.Kind == schedule.LossyLink && f.Targets[0] == schedule.Master {
+			continue // no limit applies while some packets get through
+		}
 		var longest interval
 		for i, proxy := range w.proxies {
 			// A proxy that is partitioned together with the master has nowhere to go.
@@ -138,6 +145,7 @@ func (w *proxiedSet) checkPauses(faults []singleFault, stalls *stallMeter) {
 			}
 		}
 		p := judge.Pause{Guarantee: guarantee(f.Fault), From: longest.from, To: longest.to, Backoff: f.backoff, Stalled: stalls.during(longest)}
+		p.Leased = w.plan.LeaseReads
 		w.logf("  %v at %s: pause %v, backoff %v, stalled %v", f.Fault, f.from.Format(judge.TimeFormat), p.Took(), p.Backoff, p.Stalled)
 		w.result.pauses = append(w.result.pauses, p)
 		for _, v := range p.Check() {
@@ -155,12 +163,12 @@ func describePauses(pauses []judge.Pause) string {
 	for _, p := range pauses {
 		if p.Excused() {
 			excused++
-		} else if p.Backoff == 0 || p.Guarantee != judge.MasterSilent {
+		} else if p.Extension() == 0 {
 			longest[p.Guarantee] = max(longest[p.Guarantee], p.Took())
 		}
 	}
 	var b strings.Builder
-	fmt.Fprintf(&b, "  pauses of %d single faults; %d exceeded their limit while the machine stalled, and prove nothing. The longest of the others, without backoff:\n", len(pauses), excused)
+	fmt.Fprintf(&b, "  pauses of %d single faults; %d exceeded their limit while the machine stalled, and prove nothing. The longest of the others, without backoff or lease:\n", len(pauses), excused)
 	for _, g := range slices.Sorted(maps.Keys(longest)) {
 		fmt.Fprintf(&b, "    %5d of %4d ms  %s\n", longest[g].Milliseconds(), judge.PauseLimits()[g].Milliseconds(), g)
 	}

@@ -64,7 +64,7 @@ func (w *proxiedSet) runRound(ctx context.Context, round schedule.Round) {
 	for i, f := range round.Faults {
 		w.result.faults++
 		single := singleFault{Fault: f, backoff: w.silentBackoff(ctx)}
-		if guarantee(f) == judge.MasterSilent {
+		if g := guarantee(f); g == judge.MasterSilent || g == judge.MasterLink {
 			f.For += single.backoff
 		}
 		single.from = time.Now()

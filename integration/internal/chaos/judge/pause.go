@@ -23,13 +23,16 @@ const (
 	Forgotten       Guarantee = "A firewall forgets established connections"
 	LinkFails       Guarantee = "The link between the master and a replica's host fails"
 	ProxyLinkFails  Guarantee = "The link between the master and an application's host fails"
+	ReplicaLink     Guarantee = "A replica's link is slow or loses packets"
+	MasterLink      Guarantee = "The master's link loses so many packets, or all large ones, that replication stops"
 	SentinelsStall  Guarantee = "All sentinels stall for seconds, then a replica fails"
 )
 
 // PauseLimits returns the longest pause that each guarantee allows. A test compares it with the manual.
 func PauseLimits() map[Guarantee]time.Duration {
 	return map[Guarantee]time.Duration{
-		PlannedFailover: time.Second, MasterExits: time.Second, MasterSilent: time.Second,
+		PlannedFailover: 500 * time.Millisecond, MasterExits: 500 * time.Millisecond, MasterSilent: time.Second,
+		ReplicaLink: 2 * time.Second, MasterLink: 3 * time.Second,
 		OtherFails: time.Second, MasterDiskHangs: 3 * time.Second, ReplicaDisk: 2 * time.Second,
 		Forgotten: time.Second, LinkFails: time.Second, SentinelsStall: time.Second,
 		MasterDiskFails: 2 * time.Second, ProxyLinkFails: time.Second,
@@ -47,6 +50,8 @@ type Pause struct {
 	From, To  time.Time
 	// Backoff is how much longer than configured the sentinels wait for a silent master, after false verdicts.
 	Backoff time.Duration
+	// Leased is set with no-loss-reads lease, which the reference deployment does not use.
+	Leased bool
 	// Stalled is how long the machine itself was unable to run a thread between From and To.
 	Stalled time.Duration
 }
@@ -54,13 +59,21 @@ type Pause struct {
 // Took returns the duration of the pause.
 func (p Pause) Took() time.Duration { return p.To.Sub(p.From) }
 
-func (p Pause) limit() time.Duration {
-	limit := PauseLimits()[p.Guarantee]
-	if p.Guarantee == MasterSilent {
-		limit += p.Backoff
+// leasePromise is how long a replica that has granted a read lease refuses to become master.
+const leasePromise = 480 * time.Millisecond
+
+// Extension returns how much the manual's exceptions add to the limit.
+func (p Pause) Extension() time.Duration {
+	switch g := p.Guarantee; {
+	case g == MasterSilent, g == MasterLink:
+		return p.Backoff
+	case p.Leased && (g == PlannedFailover || g == MasterExits):
+		return leasePromise
 	}
-	return limit
+	return 0
 }
+
+func (p Pause) limit() time.Duration { return PauseLimits()[p.Guarantee] + p.Extension() }
 
 // Excused reports whether the pause exceeded its limit, but by no more than the machine's stalls explain.
 func (p Pause) Excused() bool {

@@ -89,7 +89,7 @@ const (
 // Kinds lists all kinds.
 func Kinds() []Kind { return slices.Concat(overlappingKinds(), diskKinds(), grayKinds(), proxyKinds()) }
 
-func proxyKinds() []Kind { return []Kind{Planned, Stall, Link, BreakTunnels} }
+func proxyKinds() []Kind { return append([]Kind{Planned, Stall, Link, BreakTunnels}, linkKinds()...) }
 
 // overlappingKinds lists the kinds of faults that all modes except Proxy draw from and may overlap.
 func overlappingKinds() []Kind {
@@ -198,8 +198,9 @@ func (f Filter) Mixed() Filter {
 	return f
 }
 
-// MixedProxy restricts f for mode Proxy with an older proxy or server, which do not hide a full disk from clients.
+// MixedProxy restricts f for mode Proxy with an older proxy or server, which do not hide a full disk or a degraded
+// link from clients.
 func (f Filter) MixedProxy() Filter {
-	f.exclude = append(slices.Clone(f.exclude), string(FullDisk))
+	f.exclude = append(slices.Clone(f.exclude), string(FullDisk), string(SlowLink), string(LossyLink), string(BlackHole))
 	return f
 }

@@ -82,7 +82,7 @@ func (p Plan) Faults() (n int) {
 func (p Plan) Sample(last bool) Plan {
 	maxFaults := 6 // as many as a round of another mode can have
 	if p.Mode == Proxy {
-		maxFaults = len(openings()[p.Seed%2])
+		maxFaults = len(openings()[p.Seed%2]) + linkFaultsPerWorld
 	}
 	first := p.Rounds[0]
 	if last {

@@ -66,6 +66,7 @@ func generateProxy(seed uint64, filter Filter) Plan {
 			faults = append(faults, f)
 		}
 	}
+	faults = withLinkFaults(faults, seed, filter)
 	return Plan{Seed: seed, Mode: Proxy, Persistence: AOFAlways, NoLoss: true, LeaseReads: seed%4 == 3, Rounds: []Round{{Faults: faults}}}
 }
 
