@@ -23,6 +23,9 @@ func (w *world) degradeLinks(ctx context.Context, f schedule.Fault, master, n *n
 	for _, p := range peers {
 		far = append(far, p.index)
 	}
+	s := master.local()
+	defer s.close()
+	_, selectErr := s.do(ctx, "SELECT", initialDB) // connects first, so that the value follows the fault closely
 	var heal func() error
 	var err error
 	switch links := sandbox.Between([]int{n.index}, far); f.Kind {
@@ -36,9 +39,8 @@ func (w *world) degradeLinks(ctx context.Context, f schedule.Fault, master, n *n
 	if !w.check(err) {
 		return
 	}
-	end, s := time.Now().Add(f.For), master.local()
-	defer s.close()
-	if _, err = s.do(ctx, "SELECT", initialDB); err == nil {
+	end := time.Now().Add(f.For)
+	if err = selectErr; err == nil {
 		_, err = s.do(ctx, "SET", "large", make([]byte, largeValueBytes))
 	}
 	w.logf("  %v: sent a value of %d bytes; error: %v", master, largeValueBytes, err) // a failover may preempt the reply
