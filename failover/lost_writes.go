@@ -124,13 +124,16 @@ func (m *Machine) announceOverruled(b Inherit) {
 // server had were never acknowledged.
 func (m *Machine) recordDiscards(w *watch) {
 	l := w.Agreed.Lineage
-	if l == nil || !m.isLeader() || m.quorum.PreInherit || w.Claim() != nil || w.Agreed.NoLossEnforced() {
+	if l == nil || !m.isLeader() || w.Claim() != nil {
 		return
 	}
 	if _, pending := m.pendingLoss[w.Name]; pending {
 		return
 	}
 	for _, n := range w.Servers {
+		if w.recordStrayWrites(n); m.quorum.PreInherit || w.Agreed.NoLossEnforced() {
+			continue
+		}
 		d := n.Info.Discarded
 		if !d.Known() || !n.IsReplica() || !w.FollowsMaster(n) || m.now().Sub(n.InfoAt) > monitor.MaxMasterInfoAge || m.divergedAt(w, d.Chain) != nil {
 			continue

@@ -104,6 +104,7 @@ func (m *Machine) useInfo(w *watch, n *monitor.Server) {
 		}
 	}
 	m.measureLostWrites(w, n)
+	w.strays.At(n).observe(w, n)
 	m.updateSupervision(w)
 	m.redirect(w, n)
 }

@@ -39,7 +39,8 @@ type watch struct {
 	check   scriptCheck // pre-failover script state
 
 	learnDue   monitor.PerServer[time.Time] // earliest time for the next LearnReplica
-	handedOver monitor.PerServer[bool]      // the failover that the process requested on shutdown has been proposed
+	strays     monitor.PerServer[strayTracker]
+	handedOver monitor.PerServer[bool] // the failover that the process requested on shutdown has been proposed
 
 	relocated     bool               // tryConfiguredAddr has proposed a new master address
 	announcedLoss state.LostWrites   // last data loss published by proposeLostWrites

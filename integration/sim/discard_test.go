@@ -51,6 +51,25 @@ func TestDiscardedWritesAreReported(t *testing.T) {
 			c.command(c.nodes[1].addr(), "REPLICAOF", "NO", "ONE")
 			c.command(c.nodes[1].addr(), "SET", "only here", 1)
 		},
+		"promoted by hand while the majority is frozen": func(c *cluster) {
+			c.injectAll("pause n1; pause n3; pause s1; pause s3; 10s")
+			c.command(c.nodes[1].addr(), "REPLICAOF", "NO", "ONE")
+			c.command(c.nodes[1].addr(), "SET", "only here", 1)
+			c.awaitReply(5*time.Second, c.sentinels[1].addr(), "SENTINEL WHY m", "will be discarded")
+			c.clearFaults()
+			time.Sleep(20 * time.Second)
+		},
+		"promoted by hand in no-loss mode": func(c *cluster) {
+			failoverVariant{noLoss: true}.prepare(c)
+			c.command(c.nodes[1].addr(), "NOLOSS", "OFF")
+			c.command(c.nodes[1].addr(), "REPLICAOF", "NO", "ONE")
+			c.command(c.nodes[1].addr(), "SET", "only here", 1)
+		},
+		"promoted by hand, and reconfigured by a failover": func(c *cluster) {
+			c.command(c.nodes[1].addr(), "REPLICAOF", "NO", "ONE")
+			c.command(c.nodes[1].addr(), "SET", "only here", 1)
+			c.command(c.sentinels[0].addr(), "SENTINEL", "FAILOVER", "m", "TO", c.nodes[2].host.IP(), 6379)
+		},
 		"promoted and demoted unnoticed": func(c *cluster) {
 			c.incrCounter()
 			c.command(c.nodes[1].addr(), "REPLICAOF", "NO", "ONE")

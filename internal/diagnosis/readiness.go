@@ -166,7 +166,7 @@ func (ck *checker) noQuorumAdvice() (advice string, command string) {
 		return fmt.Sprintf("Free disk space on %s, or repair the disks.", human.List(full)), ""
 	}
 	if f.Master.Down {
-		return "Start the sentinels that are down. Only if they are permanently lost and not running anywhere", ck.toolCommand("failover", "--takeover")
+		return "Start the sentinels that are down. Only if they are permanently lost and not running anywhere", takeoverCommand(ck, nil)
 	}
 	return "Start the sentinels that are down.", ""
 }
@@ -265,6 +265,9 @@ func (ck *checker) reportIneligible(r *topology.Server) *Finding {
 	case "follows another history":
 		return f.advise("Force a full sync", ck.resyncCommands(r.Addr)...)
 	case "lacks answered writes":
+		if r.Copy != topology.CopyUnsupported && ck.f.Master.Down && ck.f.Copies.OneCopy() {
+			return f.advise("Wait: it catches up when the master returns.")
+		}
 		if r.Copy != topology.CopyUnsupported {
 			return f.advise("Wait until it has caught up.")
 		}

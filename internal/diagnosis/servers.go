@@ -198,6 +198,8 @@ func (ck *checker) checkRole(s *topology.Server, subject string) *Finding {
 	case s.Trouble == "stranger":
 		f := ck.report(KindForeignServer, s.Addr, subject+" is gone: a foreign server has taken over its address, and will not be reconfigured.")
 		return ck.adviseForeign(f, "Only if no other replica set or application uses that server, add it", ck.addReplicaCommand(s.Addr))
+	case promotedWithoutMajority(ck.f, s):
+		return reportPromotedWithoutMajority(ck, s, subject)
 	case s.Raised > 0:
 		return ck.report(KindManuallyPromoted, s.Addr, fmt.Sprintf("%s was promoted manually. It will be demoted in %s, and writes made to it will be lost.", subject, human.Duration(s.Raised))).
 			advise("To make it the master of the replica set", ck.toolCommand("failover", "--to", s.Addr))

@@ -165,7 +165,13 @@ func (ck *checker) checkPartitioned() bool {
 		found.advise("Query another sentinel.")
 		return true
 	}
-	found.impact("The other sentinels operate without it.")
+	if f.Master.Down && f.Undecided.Code == topology.NoMajority {
+		// A takeover during a partition causes split brain, so one is advised only after a manual promotion.
+		found.impact("If the other sentinels are running, they operate without it. If they are lost, follow the disaster recovery in " +
+			"docs/how-to/troubleshooting.md: REPLICAOF NO ONE would be undone when they return, and its writes lost.")
+	} else {
+		found.impact("The other sentinels operate without it.")
+	}
 	found.advise("Query another sentinel from a host that can reach it", "vedette status --sentinel "+joinComma(unresponsive))
 	return true
 }
@@ -276,6 +282,9 @@ func (ck *checker) explainNoCandidate(found *Finding) {
 		return
 	}
 	found.impact("No replica is eligible for promotion.").advise(baseAdvice)
+	if ck.f.Copies.OneCopy() {
+		found.impact("The latest writes have only one copy, so the sentinels wait for the server that has it.")
+	}
 	if !ck.f.Careless {
 		return
 	}

@@ -95,6 +95,8 @@ type Server struct {
 	SaveFailed string // the unwritable file: "RDB file", "append-only file" or "nodes.conf"
 	// FileFaults lists the files that are lost or out of date on disk, as "name=reason,…".
 	FileFaults string `json:",omitzero"`
+	// UnsavedChanges counts the changes since the snapshot at the Unix time LastSave.
+	UnsavedChanges, LastSave int64 `json:"-"`
 	// VolatileSetting, such as "appendfsync no", keeps no-loss mode from surviving a power failure.
 	// WasDurable is set if the server has run in that mode without such a setting.
 	VolatileSetting string `json:",omitzero"`

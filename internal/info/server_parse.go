@@ -245,6 +245,10 @@ func (p *serverParser) resources(f Field) {
 		if value == "err" {
 			p.SaveFailed = "nodes.conf"
 		}
+	case "rdb_changes_since_last_save":
+		p.UnsavedChanges = count(value)
+	case "rdb_last_save_time":
+		p.LastSave = count(value)
 	case "vedette_file_faults":
 		p.FileFaults = value
 	case "noloss_volatile_setting":

@@ -108,3 +108,10 @@ func (a *Agreed) AccountsFor(b Discard, now time.Time) bool {
 	}
 	return false
 }
+
+// ReportedSince reports whether a history record with at least the loss in b was added or updated since t.
+func (a *Agreed) ReportedSince(b Discard, t time.Time) bool {
+	return slices.ContainsFunc(a.History, func(r Record) bool {
+		return r.Name == b.Name && r.Loss >= b.Bytes && !r.UpdatedAt().Before(t)
+	})
+}
