@@ -235,8 +235,9 @@ func (x *Proxy) newHTTPPort(stopping <-chan struct{}) *web.Port {
 	listeners := frontend.NewListeners(&x.opts.Log)
 	listeners.Listen = x.opts.Listen
 	return &web.Port{
-		Log:     x.opts.Log,
-		Handler: func() http.Handler { return x.handler(stopping) },
+		Log:           x.opts.Log,
+		LoadBalancers: x.opts.LoadBalancers,
+		Handler:       func() http.Handler { return x.handler(stopping) },
 		Listen: func(ctx context.Context, port int) ([]net.Listener, error) {
 			return listeners.ListenOn(ctx, frontend.ListenConfig{Bind: x.opts.Bind, Backlog: listenBacklog, Kind: "http"}, port)
 		},

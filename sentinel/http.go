@@ -23,6 +23,7 @@ import (
 // httpPort creates the dashboard's HTTP server, which does not listen until openHTTP is called.
 func (s *Sentinel) httpPort() *web.Port {
 	return &web.Port{Handler: func() http.Handler { return dashboard.New(&dashboardSource{s}) }, Admit: s.admitHTTP, Log: s.log,
+		LoadBalancers: s.opts.Config.ProxyProtocolFrom,
 		Listen: func(ctx context.Context, port int) ([]net.Listener, error) {
 			listen := listenConfig(&s.opts.Config)
 			listen.Kind = "http"

@@ -77,7 +77,7 @@ func isLoopback(addr string) bool {
 func (s *Server) httpPort() *web.Port {
 	e := &endpoints.Endpoints{Loop: &s.loop, Log: &s.log, Config: s.cfg, Table: s.table, Cluster: s.cluster,
 		Info: s.info, Refusal: s.refusal, Protected: s.protected}
-	return &web.Port{Handler: e.Handler, Admit: e.Admit, Log: s.log,
+	return &web.Port{Handler: e.Handler, Admit: e.Admit, Log: s.log, LoadBalancers: s.cfg.ProxyProtocolFrom,
 		Listen: func(ctx context.Context, port int) ([]net.Listener, error) {
 			listenCfg := startup.ListenConfig(s.cfg)
 			listenCfg.Kind = "http"

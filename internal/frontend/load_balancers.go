@@ -3,7 +3,6 @@ package frontend
 import (
 	"context"
 	"errors"
-	"io"
 	"net"
 	"syscall"
 
@@ -22,7 +21,7 @@ func (l *Listeners) handleForwarded(ctx context.Context, port int, nc net.Conn) 
 	case !stop(): // ctx was canceled and nc is closed
 	case err == nil:
 		l.handleConn(ctx, port, client)
-	case err == io.EOF || errors.Is(err, syscall.ECONNRESET): // a TCP health check
+	case errors.Is(err, proxyproto.ErrUnused) || errors.Is(err, syscall.ECONNRESET): // a TCP health check, or an idle client
 		nc.Close()
 	default:
 		log := l.log.Sample(l.headerFailures)

@@ -164,6 +164,38 @@ func TestHeaderTimeout(t *testing.T) {
 	}
 }
 
+// A header may arrive with the first bytes of a client that has been idle.
+func TestLateHeader(t *testing.T) {
+	for idle, want := range map[time.Duration]error{6 * time.Second: nil, 6000 * time.Second: nil, 3 * time.Hour: ErrUnused} {
+		for _, accept := range []func(net.Conn) (net.Conn, error){Accept, Skip} {
+			synctest.Test(t, func(t *testing.T) {
+				nc, far := from("192.0.2.9:1")
+				defer time.AfterFunc(idle, func() { _, _ = io.WriteString(far, "PROXY UNKNOWN\r\n") }).Stop()
+				defer nc.Close()
+				if _, err := accept(nc); !errors.Is(err, want) {
+					t.Errorf("after %v: %v", idle, err)
+				}
+			})
+		}
+	}
+}
+
+func TestSkipKeepsTheRequestAndIgnoresTheAddress(t *testing.T) {
+	for header, addr := range map[string]string{"": "127.0.0.1:1", "PROXY TCP4 192.0.2.1 192.0.2.2 7 1\r\n": "0.0.0.0:1", v2(commandLocal, 0, ""): "0.0.0.0:1"} {
+		for _, request := range []string{"GET / HTTP/1.0\r\n", "PROPFIND / HTTP/1.0\r\n", "\x16\x03\x01\x02\x00\x01\x00"} {
+			nc, far := from("127.0.0.1:1")
+			go func() { _, _ = io.WriteString(far, header+request); far.Close() }()
+			rest, err := Skip(nc)
+			if err != nil {
+				t.Fatalf("%q: %v", header+request, err)
+			}
+			if got, _ := io.ReadAll(rest); string(got) != request || rest.RemoteAddr().String() != addr {
+				t.Errorf("%q: got %q from %v", header+request, got, rest.RemoteAddr())
+			}
+		}
+	}
+}
+
 func TestSenders(t *testing.T) {
 	senders, err := ParseSenders("10.0.0.7/24, 192.0.2.1", "fe80::/10 2001:db8::1")
 	if err != nil {

@@ -2,6 +2,8 @@ package web
 
 import (
 	"context"
+	"errors"
+	"io"
 	"net"
 	"net/http"
 	"sync"
@@ -9,15 +11,17 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/ordered"
+	"github.com/vedette-ha/vedette/internal/proxyproto"
 )
 
-// limitListener registers accepted connections with a connLimiter, and wraps them in TLS if handshake
-// is set.
+// limitListener registers accepted connections with a connLimiter. It skips the PROXY protocol header of a
+// load balancer, and wraps them in TLS if handshake is set.
 type limitListener struct {
 	net.Listener
 	ctx       context.Context // canceled when the port closes
 	limiter   *connLimiter
 	handshake HandshakeFunc
+	balancers proxyproto.Senders
 }
 
 func (d *limitListener) Accept() (net.Conn, error) {
@@ -26,8 +30,11 @@ func (d *limitListener) Accept() (net.Conn, error) {
 		if err != nil {
 			return nil, err
 		}
+		if d.balancers.Include(conn) {
+			conn = balancerConn{withHandshake(d.ctx, conn, skipHeader)}
+		}
 		if d.handshake != nil {
-			conn = withTLS(d.ctx, conn, d.handshake)
+			conn = withHandshake(d.ctx, conn, d.handshake)
 		}
 		if g := d.limiter.admit(conn); g != nil {
 			return g, nil
@@ -126,16 +133,16 @@ func (g *trackedConn) Close() error {
 	return g.Conn.Close()
 }
 
-// lazyTLSConn defers the TLS handshake to the first Read or Write, so that it does not block the accept
+// lazyConn defers a handshake to the first Read or Write, so that it does not block the accept
 // loop.
-type lazyTLSConn struct {
+type lazyConn struct {
 	net.Conn  // the raw connection; its deadlines also apply to the handshake
 	handshake func() (net.Conn, error)
 	done      atomic.Pointer[net.Conn]
 }
 
-func withTLS(ctx context.Context, conn net.Conn, handshake HandshakeFunc) net.Conn {
-	s := &lazyTLSConn{Conn: conn}
+func withHandshake(ctx context.Context, conn net.Conn, handshake HandshakeFunc) *lazyConn {
+	s := &lazyConn{Conn: conn}
 	s.handshake = sync.OnceValues(func() (net.Conn, error) {
 		c, err := handshake(ctx, conn)
 		if err == nil {
@@ -146,7 +153,7 @@ func withTLS(ctx context.Context, conn net.Conn, handshake HandshakeFunc) net.Co
 	return s
 }
 
-func (s *lazyTLSConn) Read(b []byte) (int, error) {
+func (s *lazyConn) Read(b []byte) (int, error) {
 	c, err := s.handshake()
 	if err != nil {
 		return 0, err
@@ -154,7 +161,7 @@ func (s *lazyTLSConn) Read(b []byte) (int, error) {
 	return c.Read(b)
 }
 
-func (s *lazyTLSConn) Write(b []byte) (int, error) {
+func (s *lazyConn) Write(b []byte) (int, error) {
 	c, err := s.handshake()
 	if err != nil {
 		return 0, err
@@ -162,9 +169,31 @@ func (s *lazyTLSConn) Write(b []byte) (int, error) {
 	return c.Write(b)
 }
 
-func (s *lazyTLSConn) Close() error {
+func (s *lazyConn) Close() error {
 	if c := s.done.Load(); c != nil {
 		return (*c).Close()
 	}
 	return s.Conn.Close()
+}
+
+// balancerConn is a load balancer's connection, whose handshake is an optional PROXY protocol header.
+type balancerConn struct{ *lazyConn }
+
+// RemoteAddr waits for the header. net/http calls it on the connection's goroutine, before it sets a deadline.
+func (b balancerConn) RemoteAddr() net.Addr {
+	if c, err := b.handshake(); err == nil {
+		return c.RemoteAddr()
+	}
+	return b.Conn.RemoteAddr()
+}
+
+func skipHeader(_ context.Context, conn net.Conn) (net.Conn, error) {
+	rest, err := proxyproto.Skip(conn)
+	if err != nil {
+		conn.Close()
+	}
+	if errors.Is(err, proxyproto.ErrUnused) {
+		return nil, io.EOF // so that it does not count as a failed TLS handshake
+	}
+	return rest, err
 }

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/rs/zerolog"
+
+	"github.com/vedette-ha/vedette/internal/proxyproto"
 )
 
 // Resource limits for clients. Slow readers and writers are disconnected.
@@ -32,7 +34,9 @@ type Port struct {
 	Listen func(ctx context.Context, port int) ([]net.Listener, error)
 	// Admit returns an error if remote clients must be rejected (protected-mode).
 	Admit func(ctx context.Context) error
-	Log   zerolog.Logger
+	// LoadBalancers may begin a connection with a PROXY protocol header.
+	LoadBalancers proxyproto.Senders
+	Log           zerolog.Logger
 
 	mu      sync.Mutex // guards what follows
 	server  *http.Server
@@ -74,7 +78,7 @@ func (p *Port) Open(ctx context.Context, port int, handshake HandshakeFunc) erro
 		scheme = "https"
 	}
 	for _, ln := range lns {
-		p.served.Go(func() { _ = srv.Serve(&limitListener{ln, base, limiter, handshake}) }) // returns when ln is closed
+		p.served.Go(func() { _ = srv.Serve(&limitListener{ln, base, limiter, handshake, p.LoadBalancers}) }) // returns when ln is closed
 		p.Log.Info().Msgf("HTTP is served on %s://%s", scheme, ln.Addr())
 	}
 	p.server, p.stop = srv, stop

@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"net/netip"
 	"strconv"
 	"strings"
 	"testing"
@@ -212,6 +213,44 @@ func TestHealthCheckMethods(t *testing.T) {
 		res.Body.Close()
 		if err != nil || res.StatusCode != c.status || string(b) != c.text {
 			t.Errorf("%s %s: %d %q %v", c.method, c.path, res.StatusCode, b, err)
+		}
+	}
+}
+
+func TestOptionalProxyHeaderPrecedesTLS(t *testing.T) {
+	ca := testca.New(t)
+	cert, key := ca.Issue("a", time.Hour)
+	id, err := tlsconfig.Open(tlsconfig.Files{Cert: cert, Key: key, CACert: ca.File})
+	if err != nil {
+		t.Fatal(err)
+	}
+	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	p := &Port{Handler: http.NotFoundHandler, Log: zerolog.Nop(), LoadBalancers: []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")},
+		Admit:  func(context.Context) error { return errors.New("not local") },
+		Listen: func(context.Context, int) ([]net.Listener, error) { return []net.Listener{ln}, nil }}
+	if err := p.Open(t.Context(), 1, id.Greet); err != nil {
+		t.Fatal(err)
+	}
+	defer p.Close()
+	dial := func() net.Conn {
+		nc, err := net.Dial("tcp", ln.Addr().String())
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { nc.Close() })
+		return nc
+	}
+	dial() // a silent connection delays neither the others nor Close
+	for header, want := range map[string]string{"": "404", "PROXY UNKNOWN\r\n": "not local"} {
+		nc := dial()
+		_, _ = io.WriteString(nc, header)
+		secured := tls.Client(nc, &tls.Config{InsecureSkipVerify: true})
+		_, _ = io.WriteString(secured, "GET / HTTP/1.0\r\n\r\n")
+		if got, err := io.ReadAll(secured); !strings.Contains(string(got), want) {
+			t.Errorf("%q: got %q, %v", header, got, err)
 		}
 	}
 }

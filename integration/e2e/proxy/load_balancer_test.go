@@ -83,6 +83,31 @@ func TestLoadBalancersNameTheClient(t *testing.T) {
 	}
 }
 
+// Every role's health checks accept a header from a load balancer, and from no other peer.
+func TestHealthChecksAcceptProxyHeader(t *testing.T) {
+	harness.Parallel(t)
+	server, sentinel, proxy := strconv.Itoa(harness.FreePort(t)), strconv.Itoa(harness.FreePort(t)), strconv.Itoa(harness.FreePort(t))
+	s := harness.StartSet(t, harness.Plain, harness.Replicas(0), harness.Sentinels(harness.Vedette, 1),
+		harness.ServerLines("proxy-protocol-from "+balancerIP, "protected-mode no", "http-port "+server),
+		harness.SentinelLines("proxy-protocol-from "+balancerIP, "sentinel http-port "+sentinel))
+	s.AddProxy("--proxy-protocol-from", balancerIP, "--http-port", proxy)
+	const localV2 = "\r\n\r\n\x00\r\nQUIT\n\x20\x00\x00\x00"
+	for port, path := range map[string]string{server: "/primary", sentinel: "/primary/" + harness.MasterName + "?addr=" + s.Servers[0].Addr(), proxy: "/readyz"} {
+		for _, c := range []struct{ from, header, status string }{
+			{balancerIP, "", " 200 "}, {balancerIP, localV2, " 200 "}, {balancerIP, headerFor("192.0.2.7"), " 200 "}, {"127.0.0.1", localV2, " 400 "},
+		} {
+			harness.Eventually(t, func() error {
+				client := dialFrom(t, c.from, "127.0.0.1:"+port, c.header+"GET "+path+" HTTP/1.0\r\n\r\n")
+				defer client.Conn.Close()
+				if got, _ := io.ReadAll(client.Conn); !strings.Contains(string(got), c.status) {
+					return fmt.Errorf("%s, %q: got %q", path, c, got)
+				}
+				return nil
+			})
+		}
+	}
+}
+
 // HAProxy takes the client's address from a header, since all real ones are loopback addresses here. It is
 // ready once its own health check has passed.
 const haproxySection = `listen %s
