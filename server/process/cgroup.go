@@ -1,62 +1,47 @@
 package process
 
 import (
-	"bytes"
 	"io/fs"
 	"math"
-	"path"
-	"strconv"
-	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/vedette-ha/vedette/internal/platform/cgroup"
 )
 
-// cgroupLimit returns the process's cgroup memory limit in bytes, read from the file system root. It
-// returns 0 if there is no limit or it is unknown.
-//
-// Source: https://docs.kernel.org/admin-guide/cgroup-v2.html
-func cgroupLimit(root fs.FS) int64 {
-	groups, err := fs.ReadFile(root, "proc/self/cgroup")
-	if err != nil {
-		return 0
-	}
-	limit := int64(math.MaxInt64)
-	for line := range bytes.Lines(groups) {
-		f := strings.SplitN(strings.TrimSpace(string(line)), ":", 3)
-		if len(f) < 3 {
-			continue
-		}
-		base, file := "sys/fs/cgroup", "memory.max"
-		if f[1] == "memory" { // cgroup v1
-			base, file = "sys/fs/cgroup/memory", "memory.limit_in_bytes"
-		} else if f[1] != "" {
-			continue
-		}
-		// A container may see its own group as the root.
-		for dir := path.Join("/", f[2]); ; dir = path.Dir(dir) {
-			if n, ok := readLimit(root, path.Join(base, dir, file)); ok {
-				limit = min(limit, n)
-			}
-			if dir == "/" {
-				break
-			}
-		}
-	}
-	if limit > 1<<50 { // cgroup v1 reports "unlimited" as a huge number
-		return 0
-	}
-	return limit
+// limitMaxAge is how often the memory limit is read. systemd and Kubernetes can change that of a running process.
+const limitMaxAge = 2 * time.Second
+
+// limitCache holds the cgroup's memory limit, so that the event loop does not wait for its files.
+type limitCache struct {
+	root   fs.FS
+	readAt time.Duration // since Collector.began
+	value  atomic.Pointer[cgroup.MemoryLimit]
 }
 
-func readLimit(root fs.FS, name string) (int64, bool) {
-	text, err := fs.ReadFile(root, name)
-	if err != nil {
-		return 0, false
+func (c *limitCache) read() {
+	// Without a free file descriptor, no group is found, which does not mean that the limit is gone.
+	if limit := cgroup.Memory(c.root); limit.Bytes > 0 || c.value.Load() == nil || len(cgroup.Of(c.root, "memory")) > 0 {
+		c.value.Store(&limit)
 	}
-	n, err := strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64) // fails on "max", which means no limit
-	return n, err == nil && n > 0
 }
+
+// refresh reads the limit through run, if that is due.
+func (c *limitCache) refresh(now time.Duration, run func(func())) {
+	if c.root != nil && now-c.readAt >= limitMaxAge {
+		c.readAt = now
+		run(c.read)
+	}
+}
+
+// MemoryLimit returns the cgroup's limit, or nil if the Collector is disabled.
+func (g *Collector) MemoryLimit() *cgroup.MemoryLimit { return g.cgroup.value.Load() }
 
 // heapLimit returns the Go heap limit for a process that may use limit bytes, of which outside bytes
 // are off-heap. It reserves 10% for untracked memory.
 func heapLimit(limit, outside, live int64) int64 {
+	if limit == 0 {
+		return math.MaxInt64
+	}
 	return max(limit-limit/10-outside, live+live/8, minHeadroom)
 }

@@ -28,7 +28,8 @@ type Collector struct {
 	disabled bool
 	run      func(func()) // runs its argument on a new goroutine
 	began    time.Time
-	cgroup   int64        // cgroup memory limit in bytes, or 0
+	cgroup   limitCache
+	follows  bool         // the heap limit follows the cgroup's, because GOMEMLIMIT is not set
 	limit    int64        // current [debug.SetMemoryLimit] value
 	percent  int          // current [debug.SetGCPercent] value
 	peakData int64        // peak on-heap dataset bytes since the last forced GC
@@ -49,9 +50,9 @@ func NewCollector(disabled bool, run func(func())) *Collector {
 	if disabled {
 		return g
 	}
-	if g.limit = debug.SetMemoryLimit(-1); g.limit == math.MaxInt64 {
-		g.cgroup = cgroupLimit(os.DirFS("/"))
-	}
+	g.limit = debug.SetMemoryLimit(-1)
+	g.follows, g.cgroup.root = g.limit == math.MaxInt64, os.DirFS("/")
+	g.cgroup.read()
 	return g
 }
 
@@ -129,6 +130,7 @@ func (g *Collector) Tune(ks keyspace.Stats, maxMemory uint64) {
 	if g.disabled || g.busy.Load() {
 		return
 	}
+	g.cgroup.refresh(time.Since(g.began), g.run)
 	headroom := int64(maxHeadroom)
 	if maxMemory > 0 {
 		headroom = int64(min(maxHeadroom, max(minHeadroom, maxMemory/8)))
@@ -146,8 +148,8 @@ func (g *Collector) Tune(ks keyspace.Stats, maxMemory uint64) {
 		action = gcRelease
 	}
 	limit := g.limit
-	if g.cgroup > 0 {
-		limit = heapLimit(g.cgroup, ks.ChunkBytes+ks.TableBytes, live)
+	if g.follows {
+		limit = heapLimit(g.MemoryLimit().Bytes, ks.ChunkBytes+ks.TableBytes, live)
 	}
 	if d := limit - g.limit; max(d, -d) <= g.limit/16 {
 		limit = g.limit

@@ -1,6 +1,10 @@
 package process
 
-import "testing"
+import (
+	"testing"
+	"testing/fstest"
+	"time"
+)
 
 // A GC is forced as soon as the on-heap dataset shrinks substantially. Small changes leave the GC
 // settings alone.
@@ -35,5 +39,31 @@ func TestCollectorDecides(t *testing.T) {
 	g.Drop(40 * mb)
 	if _, action := g.decide(0, mb, headroom); action != gcCollect {
 		t.Errorf("after 40 MB were replaced: %v", action)
+	}
+}
+
+// The heap limit is the memory left after the off-heap dataset, but never less than the live heap.
+func TestHeapLimit(t *testing.T) {
+	if got := heapLimit(1000<<20, 400<<20, 10<<20); got != 500<<20 {
+		t.Errorf("%d MiB, want 500", got>>20)
+	}
+	if got := heapLimit(1000<<20, 900<<20, 80<<20); got != 90<<20 {
+		t.Errorf("%d MiB, want 90", got>>20)
+	}
+}
+
+func TestLimitFollowsTheCgroup(t *testing.T) {
+	c := limitCache{}
+	for i, step := range []struct {
+		file string // "" if nothing can be read
+		want int64
+	}{{"900", 900}, {"500", 500}, {"", 500}, {"max", 0}} {
+		if c.root = (fstest.MapFS{}); step.file != "" {
+			c.root = fstest.MapFS{"proc/self/cgroup": {Data: []byte("0::/")}, "sys/fs/cgroup/memory.max": {Data: []byte(step.file)}}
+		}
+		c.refresh(time.Duration(i+1)*limitMaxAge, func(read func()) { read() })
+		if got := c.value.Load().Bytes; got != step.want {
+			t.Errorf("%+v: got %d", step, got)
+		}
 	}
 }

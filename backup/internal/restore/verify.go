@@ -1,6 +1,7 @@
 package restore
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/vedette-ha/vedette/backup/internal/archive"
 	"github.com/vedette-ha/vedette/backup/internal/catalog"
+	"github.com/vedette-ha/vedette/internal/platform/cgroup"
 )
 
 // Verification adds the results of real restores to those of reading the objects.
@@ -87,14 +89,11 @@ func isMissing(err error) bool {
 
 // availableMemory returns the bytes that the host and the container have free, as far as they tell.
 func availableMemory() int64 {
-	number := func(file, label string, unit int64) int64 {
-		text, _ := os.ReadFile(file)
-		_, value, _ := strings.Cut(string(text), label)
-		n, err := strconv.ParseInt(append(strings.Fields(value), "")[0], 10, 64)
-		if err != nil {
-			return math.MaxInt64
-		}
-		return n * unit
+	limit := cmp.Or(cgroup.Memory(os.DirFS("/")).Bytes, math.MaxInt64)
+	text, _ := os.ReadFile("/proc/meminfo")
+	_, value, _ := strings.Cut(string(text), "MemAvailable:")
+	if kb, err := strconv.ParseInt(append(strings.Fields(value), "")[0], 10, 64); err == nil {
+		return min(kb<<10, limit)
 	}
-	return min(number("/proc/meminfo", "MemAvailable:", 1<<10), number("/sys/fs/cgroup/memory.max", "", 1))
+	return limit
 }

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/info"
+	"github.com/vedette-ha/vedette/internal/platform/cgroup"
 )
 
 const (
@@ -23,19 +24,21 @@ const (
 
 // Reading holds the kernel's counters at one time.
 type Reading struct {
-	periods, throttled int64 // of the cgroup's CPU quota
-	running, runnable  int64 // ns on a CPU and waiting for one, over all threads
-	majorFaults        int64
-	listenOverflows    int64 // on all ports of the host
-	listenDrops        int64 // on the ports of this process, for any reason
-	tracked, trackMax  int64 // entries of the connection tracking table
+	quotas            []quota // of the cgroup and its ancestors
+	running, runnable int64   // ns on a CPU and waiting for one, over all threads
+	majorFaults       int64
+	listenOverflows   int64 // on all ports of the host
+	listenDrops       int64 // on the ports of this process, for any reason
+	tracked, trackMax int64 // entries of the connection tracking table
 }
+
+// quota holds the counters of a cgroup's CPU quota.
+type quota struct{ periods, throttled int64 }
 
 // Read reads the counters from the root of the file system. Missing ones are 0.
 func Read(root fs.FS) (r Reading) {
-	for _, dir := range cgroupDirs(root, "cpu") {
-		cpu := read(root, dir, "cpu.stat")
-		r.periods, r.throttled = r.periods+named(cpu, "nr_periods"), r.throttled+named(cpu, "nr_throttled")
+	for _, g := range cgroup.Of(root, "cpu") {
+		r.quotas = append(r.quotas, quota{g.Stat("cpu.stat", "nr_periods"), g.Stat("cpu.stat", "nr_throttled")})
 	}
 	threads, _ := fs.ReadDir(root, "proc/self/task")
 	for _, thread := range threads[:min(len(threads), maxThreads)] {
@@ -51,16 +54,6 @@ func Read(root fs.FS) (r Reading) {
 	return r
 }
 
-// cgroupDirs returns the directories that may have the files of a controller, in cgroup v1 and v2.
-func cgroupDirs(root fs.FS, controller string) (dirs []string) {
-	for line := range strings.Lines(read(root, "proc/self/cgroup")) {
-		if f := strings.SplitN(strings.TrimSpace(line), ":", 3); len(f) == 3 && (f[1] == "" || slices.Contains(strings.Split(f[1], ","), controller)) {
-			dirs = append(dirs, path.Join("sys/fs/cgroup", f[1], f[2]))
-		}
-	}
-	return dirs
-}
-
 func read(root fs.FS, name ...string) string {
 	text, _ := fs.ReadFile(root, path.Join(name...))
 	return string(text)
@@ -73,9 +66,18 @@ func field(text string, i int) (n int64) {
 	return n
 }
 
-func named(text, name string) int64 {
-	_, rest, _ := strings.Cut("\n"+text, "\n"+name+" ")
-	return field(rest, 0)
+// throttledSince returns the growth of the counters of the cgroup that was throttled most often.
+func (r Reading) throttledSince(before Reading) (periods, throttled int64) {
+	for i, q := range r.quotas {
+		var old quota
+		if i < len(before.quotas) {
+			old = before.quotas[i]
+		}
+		if n := q.throttled - old.throttled; n > throttled {
+			periods, throttled = q.periods-old.periods, n
+		}
+	}
+	return periods, throttled
 }
 
 // Since returns the shortages between an earlier reading and r.
@@ -83,7 +85,7 @@ func (r Reading) Since(before Reading, elapsed time.Duration) (found []info.Sign
 	report := func(name, format string, args ...any) {
 		found = append(found, info.Signal{Name: name, Class: info.SignalProbe, Example: info.Example{Text: fmt.Sprintf(format, args...)}})
 	}
-	periods, throttled := r.periods-before.periods, r.throttled-before.throttled
+	periods, throttled := r.throttledSince(before)
 	running, runnable := r.running-before.running, r.runnable-before.runnable
 	switch faults := r.majorFaults - before.majorFaults; {
 	case float64(faults) >= pagingRate*elapsed.Seconds():
@@ -104,8 +106,8 @@ func (r Reading) Since(before Reading, elapsed time.Duration) (found []info.Sign
 
 // CheckTaskLimit returns an error if the process's cgroup may start no further thread.
 func CheckTaskLimit(root fs.FS) error {
-	for _, dir := range cgroupDirs(root, "pids") {
-		if limit := field(read(root, dir, "pids.max"), 0); limit > 0 && field(read(root, dir, "pids.current"), 0) >= limit {
+	for _, g := range cgroup.Of(root, "pids") {
+		if limit := g.Value("pids.max"); limit > 0 && g.Value("pids.current") >= limit {
 			return fmt.Errorf("its cgroup has reached its limit of %d threads (TasksMax, pids.max)", limit)
 		}
 	}

@@ -16,6 +16,7 @@ func TestShortages(t *testing.T) {
 	}{
 		{"", nil},
 		{"", map[string]string{"proc/self/cgroup": "::\n\n:", "proc/self/stat": ")", "proc/net/netstat": "ListenOverflows"}},
+		{info.SignalCPUQuota, map[string]string{"proc/self/cgroup": "0::/a/b\n", "sys/fs/cgroup/a/b/cpu.stat": "nr_periods 900\n", "sys/fs/cgroup/a/cpu.stat": throttled}},
 		{info.SignalCPUQuota, map[string]string{"proc/self/cgroup": "0::/a\n", "sys/fs/cgroup/a/cpu.stat": throttled}},
 		{info.SignalCPUQuota, map[string]string{"proc/self/cgroup": "2:cpu,cpuacct:/a\n", "sys/fs/cgroup/cpu,cpuacct/a/cpu.stat": throttled}},
 		{"", map[string]string{"proc/self/cgroup": "0::/\n", "sys/fs/cgroup/cpu.stat": "nr_periods 30\nnr_throttled 1\n"}},
