@@ -32,6 +32,8 @@ A trailing "-" reads more directives from standard input.
     vedette server --requirepass secret --masterauth secret
     echo "maxmemory 100mb" | vedette server -
 
+With "maxmemory auto:N", the sentinels set a limit that fits all N servers of the replica set.
+
 The server logs to standard output or "logfile", as text on a terminal and as JSON otherwise.
 SIGTERM and SIGINT shut it down gracefully, saving first if save points are configured.`
 

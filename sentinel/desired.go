@@ -34,6 +34,9 @@ func (s *Sentinel) newReconciler() *reconcile.Reconciler {
 				s.publishConfigEvent(failover.Notice, "+config-applied", set, addr, item.String())
 			}
 		},
+		Initialized: func(set, addr, maxmemory string) {
+			s.publishConfigEvent(failover.Notice, "+maxmemory", set, addr, maxmemory)
+		},
 		Failed: func(set, addr, reason string) {
 			s.publishConfigEvent(failover.Warning, "-config-failed", set, addr, reason)
 		},

@@ -165,6 +165,9 @@ func (lp *loop) handleReply(ev link.Reply, now time.Time) {
 		if !parsed.CertificateExpires.IsZero() {
 			parsed.Expiring = tlsconfig.Urgency(parsed.CertificateExpires.Sub(now))
 		}
+		if parsed.MaxmemoryAuto > 0 {
+			lp.s.reconciler.MaxmemoryAwaited(node.Master)
+		}
 		lp.cacheInfo(node, now, last.Text(), parsed)
 		lp.step(failover.InfoReply{At: now, Node: node, Info: parsed})
 	case replicationInfoTag:

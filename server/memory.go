@@ -15,7 +15,7 @@ func (s *Server) measureMemory() *memory.Use {
 		links = s.cluster.Unsent()
 	}
 	m := memory.Measure(s.space, s.usedMemory()+aof+links)
-	m.AOF, m.ClusterLinks = aof, links
+	m.AOF, m.ClusterLinks, m.Cgroup = aof, links, s.collector.MemoryLimit()
 	s.stats.PeakMemory = max(s.stats.PeakMemory, uint64(m.Used))
 	m.Peak, m.NotCounted, m.Stream = int64(s.stats.PeakMemory), s.notCounted()+aof+links, s.repl.Stream().Memory()
 	m.Replicas, m.Backlog = s.replicationMemory()

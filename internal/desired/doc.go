@@ -9,6 +9,7 @@
 //   - server.go and drift.go: what a server has, and how servers differ;
 //   - state.go, change.go and rotation.go: the desired state and the operator's changes to it;
 //   - guard.go: changes that are refused because they would lock out or block clients;
+//   - maxmemory.go: the limit that new servers get;
 //   - plan.go: the commands that bring a server to the desired state;
 //   - report.go: what sentinels tell tools, without secrets.
 //

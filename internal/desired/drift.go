@@ -87,7 +87,7 @@ func compareSettings(master, replica *Server, more []string) (found []Difference
 	for _, s := range settings {
 		want, onMaster := master.Settings[s.name]
 		got, onReplica := replica.Settings[s.name]
-		if !onMaster || !onReplica || want == got {
+		if !onMaster || !onReplica || want == got || s.name == "maxmemory" && (master.AwaitsMaxmemory() || replica.AwaitsMaxmemory()) {
 			continue
 		}
 		found = append(found, Difference{

@@ -343,6 +343,15 @@ func (ck *clusterChecker) checkNode(n *ClusterNode) {
 	if n.Diverged() {
 		ck.reportDivergedNode(n, subject)
 	}
+	shard := []*topology.Server{s}
+	for i := range ck.c.Nodes {
+		if r := &ck.c.Nodes[i]; r.Master == n.ID {
+			shard = append(shard, &topology.Server{Addr: r.Addr, Info: r.Info})
+		}
+	}
+	if ck.memory = budgetOf(shard...); n.Master == "" {
+		ck.checkKernelLimit(s, subject)
+	}
 	ck.checkInfo(s, subject)
 	ck.checkService(s, subject, nil)
 }

@@ -15,7 +15,7 @@ import (
 
 // Diagnose returns the findings for a replica set, most severe first.
 func Diagnose(f *topology.Set) []Finding {
-	ck := &checker{f: f, explainedBy: map[string]*Finding{}}
+	ck := &checker{f: f, memory: budgetOf(f.Servers()...), explainedBy: map[string]*Finding{}}
 	ck.checkReplicaSet()
 	ck.checkPath()
 	ck.checkSymptoms()
@@ -32,9 +32,10 @@ func DiagnoseServer(at time.Time, s topology.Server) []Finding {
 	if s.Role = s.Info.RoleName(); s.Role == "slave" {
 		subject = "The replica " + s.Addr
 	}
-	ck := &checker{f: &topology.Set{At: at, Master: topology.Server{Addr: s.Addr}}, explainedBy: map[string]*Finding{}}
+	ck := &checker{f: &topology.Set{At: at, Master: topology.Server{Addr: s.Addr}}, memory: budgetOf(&s), explainedBy: map[string]*Finding{}}
 	if ck.checkAvailability(&s, subject) == nil {
 		ck.checkInfo(&s, subject)
+		ck.checkKernelLimit(&s, subject)
 		ck.checkService(&s, subject, nil)
 		ck.checkSyncLoop(&s, subject)
 		if s.Role == "master" && s.LacksReplicas() {
@@ -79,8 +80,9 @@ func Sort(found []Finding) {
 // checker collects findings about one replica set. Its methods take a subject such as "The master
 // 10.0.0.1:6379", which starts their messages.
 type checker struct {
-	f     *topology.Set
-	found []*Finding
+	f      *topology.Set
+	found  []*Finding
+	memory memoryBudget
 	// explainedBy maps a server's address to a finding about another server that is the root cause of
 	// its state.
 	explainedBy map[string]*Finding
@@ -178,9 +180,3 @@ func (ck *checker) clustered() bool { return ck.f.Cluster != "" || ck.f.Master.I
 // monitoredName returns the shell-quoted name for SENTINEL REMOVE and MONITOR. For a shard, that is the
 // cluster's name.
 func (ck *checker) monitoredName() string { return shellquote.Quote(cmp.Or(ck.f.Cluster, ck.f.Name)) }
-
-// withHeadroom returns 1.5 times n bytes as a CONFIG SET value in megabytes.
-func withHeadroom(n int64) string {
-	const mb = 1 << 20
-	return fmt.Sprintf("%dmb", (n+n/2)/mb+1)
-}

@@ -166,9 +166,9 @@ var catalog = [...]KindInfo{
 	{KindConnectionsRejected, Degraded, 0, "a server has rejected connections recently"},
 	{KindSignal, Degraded, recurrence, "a process keeps logging a warning or error; a hint for a single error in the last ten minutes"},
 	{KindMemorySoon, Degraded, 0, "`maxmemory` will be reached, and no key can be evicted"},
-	{KindHostMemoryFull, Degraded, 0, "a server uses nearly all of its host's memory"},
+	{KindHostMemoryFull, Degraded, 0, "a server uses nearly all the memory of its host or cgroup; a hint if `maxmemory` leaves the smallest server too little headroom"},
 	{KindSentinelDiskSlow, Degraded, shared, "a sentinel's disk is slow, which delays failovers"},
-	{KindDiskSoon, Degraded, 0, "a disk will be full soon"},
+	{KindDiskSoon, Degraded, 0, "a disk will soon be full, or too full for an AOF rewrite"},
 	{KindClockSkew, Degraded, shared, "clocks are skewed between hosts"},
 	{KindUnsupervisedCluster, Degraded, 0, "the master belongs to a Redis Cluster that these sentinels do not supervise"},
 	{KindSentinelCertificate, Degraded, shared, "sentinels do not accept each other's TLS certificates"},
@@ -205,6 +205,7 @@ var catalog = [...]KindInfo{
 	{KindZoneUnused, Healthy, 0, "a zone setting names a zone that has no server"},
 	{KindFewSentinels, Healthy, shared, "there are fewer than three sentinels"},
 	{KindSentinelJoining, Healthy, shared, "a sentinel has just started"},
+	{KindNoMaxmemory, Healthy, 0, "`maxmemory` is not set, so only the kernel limits the dataset"},
 }
 
 // The kinds, in the order of the catalog.
@@ -366,4 +367,5 @@ const (
 	KindZoneUnused           Kind = "zone-unused"
 	KindFewSentinels         Kind = "few-sentinels"
 	KindSentinelJoining      Kind = "sentinel-joins"
+	KindNoMaxmemory          Kind = "no-maxmemory"
 )

@@ -119,48 +119,6 @@ func (ck *checker) checkPasswordChanged(s *topology.Server, subject string) {
 	f.advise(advice, ck.broadcastCommands("SENTINEL SET "+ck.name()+" auth-pass PASSWORD")...)
 }
 
-// checkMemory compares memory usage with maxmemory and with the host's memory.
-func (ck *checker) checkMemory(s *topology.Server, subject string) {
-	i := &s.Info
-	// Only the allkeys-* policies evict keys without a TTL.
-	evicts := len(i.Policy) > 7 && i.Policy[:7] == "allkeys" || i.Policy != "noeviction" && i.Policy != "" && i.VolatileKeys > 0
-	switch {
-	// A replica ignores maxmemory until it is promoted.
-	case i.Role == info.RoleSlave && i.MemoryMax > 0 && i.MemoryCounted >= i.MemoryMax:
-		ck.checkReplicaMaxmemory(s, subject, evicts)
-	case i.MemoryMax > 0 && !evicts && i.Policy != "" && i.MemoryCounted >= i.MemoryMax*99/100:
-		reason := "maxmemory-policy " + i.Policy + " prevents eviction"
-		if i.Policy != "noeviction" {
-			reason = "no key has a TTL, so maxmemory-policy " + i.Policy + " cannot evict any"
-		}
-		ck.report(KindMemoryFull, s.Addr, fmt.Sprintf("%s has reached maxmemory (%s), and %s.", subject, human.Size(i.MemoryMax), reason)).impact("Writes fail with OOM.").
-			advise("Raise the limit, or choose an eviction policy such as allkeys-lru", ck.setCommand(s.Addr, "maxmemory", withHeadroom(max(i.MemoryMax, i.MemoryCounted))))
-	case i.MemoryMax > 0 && !evicts && i.Policy != "" && float64(i.MemoryCounted) >= 0.9*float64(i.MemoryMax):
-		ck.report(KindMemorySoon, s.Addr, fmt.Sprintf("%s uses %s of the %s that maxmemory allows.", subject, human.Size(i.MemoryCounted), human.Size(i.MemoryMax))).
-			impact("Writes will fail at the limit.").advise("Raise the limit, or choose an eviction policy such as allkeys-lru", ck.setCommand(s.Addr, "maxmemory", withHeadroom(i.MemoryMax)))
-	case i.MemorySystem > 0 && float64(i.MemoryProcess) >= 0.9*float64(i.MemorySystem):
-		ck.report(KindHostMemoryFull, s.Addr, fmt.Sprintf("%s uses %s of its host's %s of memory.", subject, human.Size(i.MemoryProcess), human.Size(i.MemorySystem))).
-			impact("The OOM killer may terminate it.").advise("Set maxmemory below the host's memory", ck.setCommand(s.Addr, "maxmemory", fmt.Sprint(i.MemorySystem/2>>20, "mb")))
-	case i.MemorySystem > 0 && i.MemoryMax > i.MemorySystem:
-		ck.report(KindHostMemoryFull, s.Addr, fmt.Sprintf("%s has a maxmemory of %s, but its host has only %s.", subject, human.Size(i.MemoryMax), human.Size(i.MemorySystem))).
-			impact("The host would run out of memory before the limit is reached.").advise("Lower the limit", ck.setCommand(s.Addr, "maxmemory", fmt.Sprint(i.MemorySystem/2>>20, "mb"))).Health = Healthy
-	}
-}
-
-// checkReplicaMaxmemory reports a replica whose maxmemory is too low for its master's dataset.
-func (ck *checker) checkReplicaMaxmemory(s *topology.Server, subject string, evicts bool) {
-	i := &s.Info
-	if masterLimit := ck.f.Master.Info.MemoryMax; masterLimit > 0 && masterLimit <= i.MemoryMax {
-		return // the master's maxmemory is at least as tight, so the master is reported instead
-	}
-	impact := "If promoted, it will reject writes with OOM."
-	if evicts {
-		impact = "If promoted, it will evict keys until the dataset fits."
-	}
-	ck.report(KindMemoryFull, s.Addr, fmt.Sprintf("%s has a maxmemory of %s, but its dataset uses %s.", subject, human.Size(i.MemoryMax), human.Size(i.MemoryCounted))).impact(impact).
-		advise("Raise the limit", ck.setCommand(s.Addr, "maxmemory", withHeadroom(max(i.MemoryCounted, ck.f.Master.Info.MemoryMax))))
-}
-
 // checkCertExpiry adds a hint 30 days before a TLS certificate expires, and escalates to Degraded in
 // the last week.
 func (ck *checker) checkCertExpiry(addr, subject string, at time.Time) {
@@ -220,7 +178,7 @@ func (ck *checker) checkErrorCounters(s *topology.Server, subject string) {
 	if t.OOM >= oomErrorsWarn && s.Role != "slave" && !ck.has(s.Addr, KindMemoryFull) {
 		ck.dropKinds(s.Addr, KindMemorySoon)
 		ck.report(KindMemoryFull, s.Addr, subject+" rejects commands with OOM: it cannot free enough memory within maxmemory.").
-			advise("Raise the limit", ck.setCommand(s.Addr, "maxmemory", withHeadroom(max(s.Info.MemoryMax, s.Info.Memory))))
+			advise(ck.raiseMaxmemory("Raise the limit", s.Addr, max(s.Info.MemoryMax, s.Info.Memory)))
 	}
 	if t.Cuts >= bufferDisconnectsWarn && t.FullSyncs < int64(syncsWarn) {
 		ck.report(KindSlowReaders, s.Addr, fmt.Sprintf("%s has disconnected %d slow clients in the last few minutes for exceeding the output buffer limit.", subject, t.Cuts)).
@@ -253,7 +211,21 @@ func (ck *checker) checkDiskSpace(s *topology.Server, subject string) {
 	case i.DiskFree > 0 && i.DiskFree < i.Memory/2:
 		ck.report(KindDiskSoon, s.Addr, fmt.Sprintf("The disk of %s has only %s free, and its dataset uses %s of memory.", human.LowerFirst(subject), human.Size(i.DiskFree), human.Size(i.Memory))).
 			impact("The next save may fail.").advise("Free disk space.")
+	// All servers store the same data, so their disks fill together, and a failover does not help.
+	case i.DiskFree > 0 && i.DiskFree < snapshotSize(i)/2*3:
+		f := ck.report(KindDiskSoon, s.Addr, fmt.Sprintf("The disk of %s has only %s free, and an AOF rewrite, a save or a full sync needs about %s.",
+			human.LowerFirst(subject), human.Size(i.DiskFree), human.Size(snapshotSize(i)))).advise("Free disk space, or enlarge the disk.")
+		if i.AOFSize == 0 {
+			f.Health = Healthy // it may never save, and the estimate ignores compression
+		} else if f.impact("Once a rewrite no longer fits, the AOF grows until writes fail."); i.DiskFree > snapshotSize(i) && i.AOFSize > snapshotSize(i)/2*3 {
+			f.advise("Free disk space, or enlarge the disk. Meanwhile, shrink the AOF", cliCommand(s.Addr, "BGREWRITEAOF"))
+		}
 	}
+}
+
+// snapshotSize estimates the size of a new RDB file or AOF base, which rarely exceeds the dataset or the current AOF.
+func snapshotSize(i *info.Server) int64 {
+	return max(min(i.Memory, cmp.Or(i.AOFSize, i.Memory)), i.Memory/2)
 }
 
 // reportMinReplicas reports that min-replicas-to-write is not met. If a faulty replica is the cause,

@@ -102,6 +102,7 @@ type Server struct {
 	VolatileSetting string `json:",omitzero"`
 	WasDurable      bool   `json:",omitzero"`
 	DiskFree        int64  // free bytes in dir, at least 1; 0 if not reported
+	AOFSize         int64  `json:",omitzero"`   // aof_current_size
 	DelayedFsyncs   int64  `json:"SlowFlushes"` // aof_delayed_fsync
 
 	// Memory, in bytes.
@@ -112,6 +113,11 @@ type Server struct {
 	MemoryProcess int64  // used_memory_rss
 	MemorySystem  int64  // total_system_memory
 	Policy        string // maxmemory-policy
+	// CgroupLimit is 0 if there is none, or without ReportsCgroup. CgroupShared means that other processes count toward it.
+	CgroupLimit                 int64 `json:",omitzero"`
+	CgroupShared, ReportsCgroup bool  `json:",omitzero"`
+	// MaxmemoryAuto is the N of "maxmemory auto:N", until the sentinels have replaced that with a size.
+	MaxmemoryAuto int64 `json:",omitzero"`
 
 	// Clients.
 	Clients          int64         // connected_clients

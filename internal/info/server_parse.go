@@ -257,6 +257,8 @@ func (p *serverParser) resources(f Field) {
 		p.WasDurable = value == "1"
 	case "dir_free_bytes":
 		p.DiskFree = max(count(value), 1)
+	case "aof_current_size":
+		p.AOFSize = count(value)
 	case "aof_delayed_fsync":
 		p.DelayedFsyncs = count(value)
 	case "used_memory":
@@ -271,6 +273,12 @@ func (p *serverParser) resources(f Field) {
 		p.MemoryProcess = count(value)
 	case "total_system_memory":
 		p.MemorySystem = count(value)
+	case "vedette_cgroup_memory_limit":
+		p.CgroupLimit, p.ReportsCgroup = count(value), true
+	case "vedette_cgroup_memory_shared":
+		p.CgroupShared = value == "1"
+	case "vedette_maxmemory_auto":
+		p.MaxmemoryAuto = count(value)
 	case "maxmemory_policy":
 		p.Policy = value
 	case "loop_busy_perc":

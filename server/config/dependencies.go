@@ -33,11 +33,11 @@ func dependencies() []dependency {
 			"aof-use-rdb-preamble aof-rewrite-incremental-fsync aof-load-truncated appendfilename appenddirname",
 			func(c *Config) bool { return !c.AppendOnly }, "requires appendonly yes"},
 		// An LFU policy has an effect even without maxmemory: it enables OBJECT FREQ.
-		{"maxmemory-policy", func(c *Config) bool { return c.MaxMemory == 0 && !c.MaxMemoryPolicy.LFU() },
+		{"maxmemory-policy", func(c *Config) bool { return c.unlimited() && !c.MaxMemoryPolicy.LFU() },
 			"requires maxmemory"},
 		{"maxmemory-samples maxmemory-eviction-tenacity lazyfree-lazy-eviction",
-			func(c *Config) bool { return c.MaxMemory == 0 }, "requires maxmemory"},
-		{"maxmemory-clients", func(c *Config) bool { return c.MaxMemoryClients < 0 && c.MaxMemory == 0 },
+			func(c *Config) bool { return c.unlimited() }, "requires maxmemory"},
+		{"maxmemory-clients", func(c *Config) bool { return c.MaxMemoryClients < 0 && c.unlimited() },
 			"a percentage requires maxmemory"},
 		{"masteruser", func(c *Config) bool { return c.MasterAuth == "" }, "requires masterauth"},
 		{"cluster-config-file cluster-port cluster-node-timeout cluster-require-full-coverage cluster-fanout " +

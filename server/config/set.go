@@ -163,6 +163,9 @@ func (d *directive) change(val string) (bool, error) {
 	if err := d.v.set(args); err != nil {
 		return false, err
 	}
+	if v, ok := d.v.(maxMemoryValue); ok && *v.auto > 0 {
+		return false, errAutoAtRuntime // it would lift the limit
+	}
 	return d.v.String() != old, nil
 }
 

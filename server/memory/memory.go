@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/vedette-ha/vedette/internal/info"
+	"github.com/vedette-ha/vedette/internal/platform/cgroup"
 	"github.com/vedette-ha/vedette/internal/text/bit"
 	"github.com/vedette-ha/vedette/server/config"
 	"github.com/vedette-ha/vedette/server/keyspace"
@@ -37,6 +38,8 @@ type Use struct {
 	Lua             script.Memory
 	Indexes         int64
 	LazyFreedBefore int64 // lazily freed objects as of the last CONFIG RESETSTAT
+
+	Cgroup *cgroup.MemoryLimit // nil if it was not read
 
 	dataset  int64
 	overhead int64 // Used minus dataset
@@ -71,7 +74,7 @@ func (m *Use) AppendInfo(b []byte, cfg *config.Config) []byte {
 	replicas, backlog := m.Replicas, m.Backlog
 	allocated, active, resident := m.allocated(), m.active(), m.resident()
 	lua := m.Lua
-	return info.Append(b,
+	b = info.Append(b,
 		"used_memory", m.Used, "used_memory_human", human(m.Used),
 		"used_memory_rss", m.rss, "used_memory_rss_human", human(m.rss),
 		"used_memory_peak", peak, "used_memory_peak_human", human(peak),
@@ -108,6 +111,13 @@ func (m *Use) AppendInfo(b []byte, cfg *config.Config) []byte {
 		"active_defrag_running", bit.Of(ks.Compacting),
 		"lazyfree_pending_objects", ks.LazyPending, "lazyfreed_objects", ks.LazyFreed-m.LazyFreedBefore,
 	)
+	if m.Cgroup != nil {
+		b = info.Append(b, "vedette_cgroup_memory_limit", m.Cgroup.Bytes, "vedette_cgroup_memory_shared", bit.Of(m.Cgroup.Shared))
+	}
+	if cfg.MaxMemoryAuto > 0 {
+		b = info.Append(b, "vedette_maxmemory_auto", cfg.MaxMemoryAuto)
+	}
+	return b
 }
 
 // human prints bytes as INFO does: 1023B, 1.50K, 2.00M, …

@@ -150,11 +150,11 @@ func checkNoPersistence(f file) []Finding {
 
 func checkNoMaxmemory(f file) []Finding {
 	d, _ := f.last("maxmemory")
-	if n, err := conf.ParseMemory(f.value("0", "maxmemory")); err == nil && n > 0 {
+	if n, err := conf.ParseMemory(f.value("0", "maxmemory")); err == nil && n > 0 || strings.HasPrefix(f.value("0", "maxmemory"), "auto:") {
 		return nil
 	}
 	return []Finding{findingIn(f, d, Hint, "maxmemory is not set: the OOM killer terminates a server that exhausts the host's memory",
-		"Set maxmemory to two thirds of the available memory.").ifMissing("maxmemory")}
+		"Set maxmemory to about half of the available memory; vedette status prints a size.").ifMissing("maxmemory")}
 }
 
 func checkMinReplicas(f file) []Finding {

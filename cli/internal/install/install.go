@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/vedette-ha/vedette/cli/internal/service"
@@ -95,6 +96,9 @@ func Run(ctx context.Context, b *bundle.Bundle, o Options) error {
 	}
 	if err := in.writeFiles(ctx, confs, installed); err != nil {
 		return err
+	}
+	if strings.Contains(confs[service.Server], "\nmaxmemory auto:") {
+		in.say("Once all data servers run, the sentinels derive maxmemory from the smallest memory limit among them.")
 	}
 	if !in.startsServices() {
 		in.say("The services were not started. Their commands are:")

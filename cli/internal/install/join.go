@@ -25,6 +25,7 @@ type deployment struct {
 	users map[string][]string // the ACL LIST of each role
 	// formed means that the sentinels have a Raft log with the per-master settings.
 	formed bool
+	master info.Server
 }
 
 // missingConfs returns the configuration files that the host lacks, by role.
@@ -42,6 +43,9 @@ func (in *installer) missingConfs(ctx context.Context) (map[string]string, error
 		text := string(in.b.Files[c.conf])
 		if running != nil {
 			text = running.adapt(text, c.Role, in.b.Master)
+		}
+		if c.Role == service.Server {
+			text = in.withMaxmemory(text, running)
 		}
 		confs[c.Role] = in.localize(text)
 		if err := in.Validate(c.Role, confs[c.Role]); err != nil {
@@ -75,6 +79,9 @@ func (in *installer) findDeployment(ctx context.Context, newServer bool) (found 
 		found = &deployment{Running: r, users: map[string][]string{}}
 		raft, _ := in.d.Sentinel(ctx, r.Sentinel, "INFO", "raft")
 		found.formed = info.Map(raft.Text())["raft_state"] == "ok"
+		if found.master, err = in.serverInfo(ctx, r.Master); err != nil {
+			return false, err
+		}
 		return in.fetchUsers(ctx, found)
 	})
 	if errors.As(err, new(bundle.StaleError)) {

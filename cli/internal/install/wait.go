@@ -69,6 +69,7 @@ func (in *installer) awaitService(ctx context.Context) error {
 	} else if forgot {
 		in.say("The sentinels have forgotten the replaced host.")
 	}
+	in.reportMaxmemory(ctx)
 	return in.reportHealth(ctx)
 }
 

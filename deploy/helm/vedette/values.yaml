@@ -51,7 +51,7 @@ server:
     enabled: true # false is for caches: a replaced pod starts empty
     size: 10Gi
     storageClass: ""
-  resources: # if you set maxmemory, allow 1.5 times that much memory
+  resources: # a new release derives maxmemory from limits.memory, or else from the smallest node
     requests: {cpu: 100m, memory: 256Mi}
   minReadySeconds: 15 # the pause between servers in a rolling update
   terminationGracePeriodSeconds: 900 # for a planned failover and the final save

@@ -26,6 +26,7 @@ type fakeServer struct {
 	settings     map[string]string
 	rejects      map[string]string // error replies by command prefix
 	reads, saves int
+	cgroupLimit  int64
 }
 
 func (s *fakeServer) reply(args []string) string {
@@ -40,7 +41,7 @@ func (s *fakeServer) reply(args []string) string {
 	}
 	switch {
 	case line == "INFO":
-		return string(resp.AppendBulk(nil, "redis_version:7.0.15\r\nrun_id:"+s.RunID+"\r\n"))
+		return string(resp.AppendBulk(nil, "redis_version:7.0.15\r\nrun_id:"+s.RunID+"\r\n"+s.memoryInfo()))
 	case line == "ACL LIST":
 		return string(resp.AppendCommandString(nil, "user default on nopass ~* &* +@all"))
 	case line == "CONFIG REWRITE":
@@ -88,9 +89,10 @@ func withFixture(t *testing.T, test func(*fixture)) {
 				defer f.hold()()
 				return slices.Clone(f.fromLeader), nil
 			},
-			Dial:    network.Host("10.0.1.1").Dial,
-			Applied: func(string, string, []desired.Item) { defer f.hold()(); f.applied++ },
-			Failed:  func(string, string, string) { defer f.hold()(); f.failed++ },
+			Dial:        network.Host("10.0.1.1").Dial,
+			Applied:     func(string, string, []desired.Item) { defer f.hold()(); f.applied++ },
+			Initialized: func(string, string, string) {},
+			Failed:      func(string, string, string) { defer f.hold()(); f.failed++ },
 		})
 		go f.Run(t.Context())
 		test(f)

@@ -42,6 +42,8 @@ type Host struct {
 	// Applied is called after the leader has changed a server, and Failed when a new error prevents that.
 	Applied func(set, addr string, items []desired.Item)
 	Failed  func(set, addr, reason string)
+	// Initialized is called after the leader has given a new server its maxmemory.
+	Initialized func(set, addr, maxmemory string)
 }
 
 const (
@@ -78,6 +80,9 @@ type setStatus struct {
 	visiting  bool
 	report    desired.Report
 	servers   map[string]*serverStatus // by address; belongs to the visit in progress
+
+	awaitedUntil time.Time // see [Reconciler.MaxmemoryAwaited]
+	initError    string    // last reported by initMaxmemory; belongs to the visit in progress
 }
 
 // New returns a Reconciler that is idle until Run is called.
@@ -99,14 +104,16 @@ func (r *Reconciler) Run(ctx context.Context) {
 	defer visits.Wait()
 	for sweep := time.Now().Add(driftInterval); ctx.Err() == nil; {
 		all := !time.Now().Before(sweep)
-		sets := r.host.Sets(ctx, func(name, _ string, state *desired.State) bool { return all || state.Manages() || r.requested(name) })
+		sets := r.host.Sets(ctx, func(name, _ string, state *desired.State) bool {
+			return all || state.Manages() || r.requested(name) || r.awaited(name)
+		})
 		if all {
 			sweep = time.Now().Add(driftInterval)
 			r.forgetOthers(sets)
 		}
 		pause, leading := time.Until(sweep), r.host.Leading()
 		for _, set := range sets {
-			if set.State.Manages() {
+			if set.State.Manages() || r.awaited(set.Name) {
 				pause = min(pause, checkInterval)
 			}
 			if status := r.beginIfDue(set, leading); status != nil {
@@ -134,6 +141,9 @@ func (r *Reconciler) beginIfDue(set Set, leading bool) *setStatus {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	status, situation := r.status(set.Name), situationOf(set, leading)
+	if leading && time.Now().Before(status.awaitedUntil) {
+		situation += " maxmemory"
+	}
 	if status.visiting || status.situation == situation && time.Now().Before(status.due) {
 		return nil
 	}

@@ -55,6 +55,10 @@ func (r *Reconciler) visit(ctx context.Context, set Set, status *setStatus, lead
 		wg.Go(func() { read[i], progress[i] = r.visitServer(ctx, set, server, known, update) })
 	}
 	wg.Wait()
+	awaited := leading && slices.ContainsFunc(read, func(s *desired.Server) bool { return s != nil && s.AwaitsMaxmemory() })
+	if awaited {
+		r.initMaxmemory(ctx, set, status, read)
+	}
 	var report desired.Report
 	if read[0] != nil {
 		report = desired.CompareAll(slices.DeleteFunc(read, func(s *desired.Server) bool { return s == nil }), set.State.SettingNames()...)
@@ -62,7 +66,7 @@ func (r *Reconciler) visit(ctx context.Context, set Set, status *setStatus, lead
 	if report.Progress = progress; !update {
 		report.Progress = r.leaderProgress(ctx, set)
 	}
-	r.finish(status, report, began, intervalAfter(set, report))
+	r.finish(status, report, began, intervalAfter(set, report, awaited))
 }
 
 // leaderProgress returns the Raft leader's progress with the servers of set, or nil if that is unknown.
@@ -77,13 +81,13 @@ func (r *Reconciler) leaderProgress(ctx context.Context, set Set) []desired.Prog
 }
 
 // intervalAfter returns the time until the next visit, unless the situation changes first.
-func intervalAfter(set Set, report desired.Report) time.Duration {
+func intervalAfter(set Set, report desired.Report, awaited bool) time.Duration {
 	switch {
 	case set.State.Manages() && (len(report.Progress) == 0 || slices.ContainsFunc(report.Progress, func(p desired.Progress) bool {
 		return p.Error != "" || p.Revision < set.State.Revision
 	})):
 		return retryInterval
-	case set.State.Manages():
+	case set.State.Manages(), awaited && report.Unread == "":
 		return managedInterval
 	case report.Unread != "":
 		return refusedInterval
@@ -135,7 +139,7 @@ func (r *Reconciler) update(ctx context.Context, set Set, s remote.Server, curre
 	if current.Info.RunID != known.runID {
 		*known = serverStatus{runID: current.Info.RunID, lastError: known.lastError}
 	}
-	accepted, failure := r.apply(ctx, set, s, known.tracker.Outdated(set.State, current))
+	accepted, failure := r.apply(ctx, set, s, set.State, known.tracker.Outdated(set.State, current))
 	if errors.Is(failure, errNotLeader) {
 		return failure
 	}
@@ -186,7 +190,7 @@ func (r *Reconciler) updateRequirePass(ctx context.Context, set Set, s remote.Se
 }
 
 // apply sends the items to the server. One that is rejected does not hold up the others.
-func (r *Reconciler) apply(ctx context.Context, set Set, s remote.Server, items []desired.Item) (accepted []desired.Item, failure error) {
+func (r *Reconciler) apply(ctx context.Context, set Set, s remote.Server, state *desired.State, items []desired.Item) (accepted []desired.Item, failure error) {
 	if len(items) == 0 {
 		return nil, nil
 	}
@@ -194,7 +198,7 @@ func (r *Reconciler) apply(ctx context.Context, set Set, s remote.Server, items 
 		return nil, errNotLeader
 	}
 	for _, item := range items {
-		switch refusal, err := s.Apply(ctx, set.State, item); {
+		switch refusal, err := s.Apply(ctx, state, item); {
 		case err != nil:
 			return accepted, err
 		case refusal == "":

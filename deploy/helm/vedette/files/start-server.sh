@@ -59,13 +59,25 @@ find_master() {
   echo "$FIRST_SERVER"
 }
 
+# Prints the directive with which a new server gets its maxmemory from the sentinels: that of the other servers,
+# or a derived one if all are new. It prints nothing if the values have a limit, or the image is too old.
+initial_maxmemory() {
+  while read -r line; do
+    [ "${line%% *}" != maxmemory ] || return 0
+  done </data/chart.conf
+  case $(/vedette server --help) in
+  *"maxmemory auto:N"*) echo "maxmemory auto:$(cat /etc/vedette/config/servers)" ;;
+  esac
+}
+
 if [ -s /data/server.conf ]; then
   drop_overrides
 else
   master=$(find_master)
   role="replicaof $master 6379"
   [ "$master" != "$POD_HOST" ] || role=''
-  write_conf "include /data/chart.conf
+  write_conf "$(initial_maxmemory)
+include /data/chart.conf
 $role
 "
 fi

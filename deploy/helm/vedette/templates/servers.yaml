@@ -25,6 +25,7 @@ metadata:
     {{- end }}
 data:
   {{- include "vedette.server.files" . | nindent 2 }}
+  servers: {{ quote .Values.server.replicas }} # outside the checksum, so that scaling replaces no pod
 ---
 apiVersion: apps/v1
 kind: StatefulSet

@@ -1,0 +1,42 @@
+package desired
+
+import (
+	"slices"
+	"strconv"
+
+	"github.com/vedette-ha/vedette/internal/info"
+)
+
+// AwaitsMaxmemory reports whether the server has "maxmemory auto:N".
+func (s *Server) AwaitsMaxmemory() bool { return s.Info.MaxmemoryAuto > 0 }
+
+// InitialMaxmemory returns the value for the servers that await one, or "" if they must keep waiting. servers
+// has the master first, and nil for each one that was not read. s may be nil.
+//
+// A value is derived only if all servers are new. Otherwise a new one takes the replica set's, even if that is
+// 0, so neither an upgrade nor a smaller host lowers it.
+func (s *State) InitialMaxmemory(servers []*Server) string {
+	if s != nil && s.Settings["maxmemory"] != "" {
+		return s.Settings["maxmemory"]
+	}
+	var infos []*info.Server
+	for i, server := range servers {
+		switch read := server != nil && server.Info.Known(); {
+		case !read && i == 0:
+			return ""
+		case !read:
+		case !server.AwaitsMaxmemory():
+			return strconv.FormatInt(server.Info.MemoryMax, 10)
+		default:
+			infos = append(infos, &server.Info)
+		}
+	}
+	if slices.ContainsFunc(infos, func(i *info.Server) bool { return i.Loading || i.MaxmemoryAuto > int64(len(infos)) }) {
+		return ""
+	}
+	limit, _ := info.SafeMaxmemory(infos)
+	if slices.ContainsFunc(infos, func(i *info.Server) bool { return i.MemoryCounted > limit && i.Policy != "noeviction" }) {
+		return "0" // the limit would evict keys, such as restored ones, so a finding leaves it to the operator
+	}
+	return strconv.FormatInt(limit, 10)
+}
