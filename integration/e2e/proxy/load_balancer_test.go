@@ -7,6 +7,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -86,11 +87,13 @@ func TestLoadBalancersNameTheClient(t *testing.T) {
 // Every role's health checks accept a header from a load balancer, and from no other peer.
 func TestHealthChecksAcceptProxyHeader(t *testing.T) {
 	harness.Parallel(t)
-	server, sentinel, proxy := strconv.Itoa(harness.FreePort(t)), strconv.Itoa(harness.FreePort(t)), strconv.Itoa(harness.FreePort(t))
-	s := harness.StartSet(t, harness.Plain, harness.Replicas(0), harness.Sentinels(harness.Vedette, 1),
+	server, sentinel := strconv.Itoa(harness.FreePort(t)), strconv.Itoa(harness.FreePort(t))
+	s := harness.StartSet(t, harness.Plain, harness.Replicas(0), harness.Sentinels(harness.Vedette, 2),
 		harness.ServerLines("proxy-protocol-from "+balancerIP, "protected-mode no", "http-port "+server),
-		harness.SentinelLines("proxy-protocol-from "+balancerIP, "sentinel http-port "+sentinel))
-	s.AddProxy("--proxy-protocol-from", balancerIP, "--http-port", proxy)
+		harness.SentinelLines("proxy-protocol-from "+balancerIP))
+	s.SentinelCommand(0, "CONFIG", "SET", "http-port", sentinel)
+	x := s.AddProxy("--proxy-protocol-from", balancerIP)
+	proxy := x.Args[slices.Index(x.Args, "--http-port")+1]
 	const localV2 = "\r\n\r\n\x00\r\nQUIT\n\x20\x00\x00\x00"
 	for port, path := range map[string]string{server: "/primary", sentinel: "/primary/" + harness.MasterName + "?addr=" + s.Servers[0].Addr(), proxy: "/readyz"} {
 		for _, c := range []struct{ from, header, status string }{
