@@ -68,6 +68,7 @@ func DescribeEvent(event string) string {
 		"+decisions-lost":            "The sentinels had diverged, and some of their decisions were discarded",
 		"+writes-lost":               "Writes that only the old master had are lost",
 		"+config-applied":            "Managed setting or user applied to a server",
+		"+maxmemory":                 "Memory limit given to a new server",
 		"-config-failed":             "Managed settings and users cannot be applied to a server",
 		"-setting-ignored":           "Directive in sentinel.conf ignored: the replicated setting takes precedence",
 		"-address-ignored":           "Address in sentinel.conf ignored: the replicated address takes precedence",
