@@ -349,8 +349,8 @@ func (ck *clusterChecker) checkNode(n *ClusterNode) {
 			shard = append(shard, &topology.Server{Addr: r.Addr, Info: r.Info})
 		}
 	}
-	if ck.memory = budgetOf(shard...); n.Master == "" {
-		ck.checkKernelLimit(s, subject)
+	if n.Master == "" {
+		budgetOf(shard...).check(&ck.checker, s, subject)
 	}
 	ck.checkInfo(s, subject)
 	ck.checkService(s, subject, nil)

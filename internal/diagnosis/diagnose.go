@@ -15,7 +15,7 @@ import (
 
 // Diagnose returns the findings for a replica set, most severe first.
 func Diagnose(f *topology.Set) []Finding {
-	ck := &checker{f: f, memory: budgetOf(f.Servers()...), explainedBy: map[string]*Finding{}}
+	ck := &checker{f: f, explainedBy: map[string]*Finding{}}
 	ck.checkReplicaSet()
 	ck.checkPath()
 	ck.checkSymptoms()
@@ -32,10 +32,10 @@ func DiagnoseServer(at time.Time, s topology.Server) []Finding {
 	if s.Role = s.Info.RoleName(); s.Role == "slave" {
 		subject = "The replica " + s.Addr
 	}
-	ck := &checker{f: &topology.Set{At: at, Master: topology.Server{Addr: s.Addr}}, memory: budgetOf(&s), explainedBy: map[string]*Finding{}}
+	ck := &checker{f: &topology.Set{At: at, Master: topology.Server{Addr: s.Addr}}, explainedBy: map[string]*Finding{}}
 	if ck.checkAvailability(&s, subject) == nil {
 		ck.checkInfo(&s, subject)
-		ck.checkKernelLimit(&s, subject)
+		budgetOf(&s).check(ck, &s, subject)
 		ck.checkService(&s, subject, nil)
 		ck.checkSyncLoop(&s, subject)
 		if s.Role == "master" && s.LacksReplicas() {
@@ -80,9 +80,8 @@ func Sort(found []Finding) {
 // checker collects findings about one replica set. Its methods take a subject such as "The master
 // 10.0.0.1:6379", which starts their messages.
 type checker struct {
-	f      *topology.Set
-	found  []*Finding
-	memory memoryBudget
+	f     *topology.Set
+	found []*Finding
 	// explainedBy maps a server's address to a finding about another server that is the root cause of
 	// its state.
 	explainedBy map[string]*Finding

@@ -23,10 +23,10 @@ func (ck *checker) checkMemory(s *topology.Server, subject string) {
 			reason = "no key has a TTL, so maxmemory-policy " + i.Policy + " cannot evict any"
 		}
 		ck.report(KindMemoryFull, s.Addr, fmt.Sprintf("%s has reached maxmemory (%s), and %s.", subject, human.Size(i.MemoryMax), reason)).impact("Writes fail with OOM.").
-			advise(ck.raiseMaxmemory("Raise the limit, or choose an eviction policy such as allkeys-lru", s.Addr, max(i.MemoryMax, i.MemoryCounted)))
+			advise(raiseMaxmemory(ck, "Raise the limit, or choose an eviction policy such as allkeys-lru", s.Addr, max(i.MemoryMax, i.MemoryCounted)))
 	case i.MemoryMax > 0 && !evicts && i.Policy != "" && float64(i.MemoryCounted) >= 0.9*float64(i.MemoryMax):
 		ck.report(KindMemorySoon, s.Addr, fmt.Sprintf("%s uses %s of the %s that maxmemory allows.", subject, human.Size(i.MemoryCounted), human.Size(i.MemoryMax))).
-			impact("Writes will fail at the limit.").advise(ck.raiseMaxmemory("Raise the limit, or choose an eviction policy such as allkeys-lru", s.Addr, i.MemoryMax))
+			impact("Writes will fail at the limit.").advise(raiseMaxmemory(ck, "Raise the limit, or choose an eviction policy such as allkeys-lru", s.Addr, i.MemoryMax))
 	}
 }
 
@@ -41,7 +41,7 @@ func (ck *checker) checkReplicaMaxmemory(s *topology.Server, subject string, evi
 		impact = "If promoted, it will evict keys until the dataset fits."
 	}
 	ck.report(KindMemoryFull, s.Addr, fmt.Sprintf("%s has a maxmemory of %s, but its dataset uses %s.", subject, human.Size(i.MemoryMax), human.Size(i.MemoryCounted))).impact(impact).
-		advise(ck.raiseMaxmemory("Raise the limit", s.Addr, max(i.MemoryCounted, ck.f.Master.Info.MemoryMax)))
+		advise(raiseMaxmemory(ck, "Raise the limit", s.Addr, max(i.MemoryCounted, ck.f.Master.Info.MemoryMax)))
 }
 
 // memoryBudget is the maxmemory that fits every server, since each holds the whole dataset.
@@ -75,8 +75,8 @@ func limitOwner(i *info.Server) string {
 }
 
 // raiseMaxmemory returns advice and a command that add half to needed bytes, as far as every server has room.
-func (ck *checker) raiseMaxmemory(advice, addr string, needed int64) (_, command string) {
-	b, limit := ck.memory, needed+needed/2+1<<20
+func raiseMaxmemory(ck *checker, advice, addr string, needed int64) (_, command string) {
+	b, limit := budgetOf(ck.f.Servers()...), needed+needed/2+1<<20
 	if b.smallest != nil && limit > b.safe {
 		if limit = b.safe; limit < needed+needed/8 {
 			return fmt.Sprintf("Delete keys, or add memory before you raise maxmemory: the %s of %s has only %s. To find large keys",
@@ -86,10 +86,10 @@ func (ck *checker) raiseMaxmemory(advice, addr string, needed int64) (_, command
 	return advice, ck.setCommand(addr, "maxmemory", megabytes(limit))
 }
 
-// checkKernelLimit reports that the kernel would stop a server before the maxmemory of m does. m is the master,
+// check reports that the kernel would stop a server before the maxmemory of m does. m is the master,
 // whose setting limits the replicas too, or the only known server.
-func (ck *checker) checkKernelLimit(m *topology.Server, subject string) {
-	b, i := ck.memory, &m.Info
+func (b memoryBudget) check(ck *checker, m *topology.Server, subject string) {
+	i := &m.Info
 	if b.smallest == nil || !i.Known() {
 		return
 	}

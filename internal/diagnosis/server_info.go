@@ -178,7 +178,7 @@ func (ck *checker) checkErrorCounters(s *topology.Server, subject string) {
 	if t.OOM >= oomErrorsWarn && s.Role != "slave" && !ck.has(s.Addr, KindMemoryFull) {
 		ck.dropKinds(s.Addr, KindMemorySoon)
 		ck.report(KindMemoryFull, s.Addr, subject+" rejects commands with OOM: it cannot free enough memory within maxmemory.").
-			advise(ck.raiseMaxmemory("Raise the limit", s.Addr, max(s.Info.MemoryMax, s.Info.Memory)))
+			advise(raiseMaxmemory(ck, "Raise the limit", s.Addr, max(s.Info.MemoryMax, s.Info.Memory)))
 	}
 	if t.Cuts >= bufferDisconnectsWarn && t.FullSyncs < int64(syncsWarn) {
 		ck.report(KindSlowReaders, s.Addr, fmt.Sprintf("%s has disconnected %d slow clients in the last few minutes for exceeding the output buffer limit.", subject, t.Cuts)).

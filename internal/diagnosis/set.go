@@ -64,7 +64,7 @@ func (ck *checker) checkReplicaSet() {
 	ck.checkProxies()
 	if !faulty {
 		ck.checkSyncLoop(m, subject)
-		ck.checkKernelLimit(m, subject)
+		budgetOf(ck.f.Servers()...).check(ck, m, subject)
 	}
 	if m := &ck.f.Master; !faulty && m.Info.Known() && m.LacksReplicas() {
 		ck.reportMinReplicas(m, subject)

@@ -268,7 +268,7 @@ func (ck *checker) explainSignal(f *Finding, r *topology.Report, s *info.Signal,
 	case "OOM":
 		f.reclassify(KindMemoryFull)
 		f.Cause = subject + " rejects commands with OOM: it cannot free enough memory within maxmemory."
-		f.advise(ck.raiseMaxmemory("Raise the limit", r.Addr, max(i.MemoryMax, i.Memory)))
+		f.advise(raiseMaxmemory(ck, "Raise the limit", r.Addr, max(i.MemoryMax, i.Memory)))
 	case info.SignalMaxClients:
 		f.reclassify(KindConnectionsRejected)
 		if f.advise("Look for a client that leaks connections, or raise maxclients and the limit of open files."); onServer {
@@ -330,7 +330,7 @@ func (ck *checker) explainWorkload(f *Finding, r *topology.Report, s *info.Signa
 		f.advise("Disable TLS in that client (redis:// instead of rediss://), or point it to a TLS port.")
 	case info.SignalMissRate:
 		since := "keys were evicted to stay within maxmemory"
-		f.advise(ck.raiseMaxmemory("If the keys in use do not fit, raise the limit", r.Addr, max(i.MemoryMax, i.Memory)))
+		f.advise(raiseMaxmemory(ck, "If the keys in use do not fit, raise the limit", r.Addr, max(i.MemoryMax, i.Memory)))
 		if s.Command != "" {
 			since = commandName(s.Command) + " from " + client
 			f.advise("Unless the application fills the keys again, restore a backup. To see what was removed", cliCommand(r.Addr, "INFO changes"))
@@ -338,7 +338,7 @@ func (ck *checker) explainWorkload(f *Finding, r *topology.Report, s *info.Signa
 		f.Cause, f.AffectsClients = fmt.Sprintf("On %s, far more lookups miss since %s.", human.LowerFirst(subject), since), true
 	case info.SignalEviction:
 		f.Cause, f.AffectsClients = subject+" keeps evicting keys to stay within maxmemory, and most lookups miss.", true
-		f.advise(ck.raiseMaxmemory("If the keys in use do not fit, raise the limit", r.Addr, max(i.MemoryMax, i.Memory)))
+		f.advise(raiseMaxmemory(ck, "If the keys in use do not fit, raise the limit", r.Addr, max(i.MemoryMax, i.Memory)))
 	}
 }
 
