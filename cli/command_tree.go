@@ -116,10 +116,13 @@ func destructiveCommands() map[string]func(*cli.Context) string {
 		"backup prune": func(c *cli.Context) string {
 			return questionAbout("Delete the backups in %s that these options do not keep?", cmp.Or(c.Args().First(), os.Getenv(locationVariable)))
 		},
-		"cluster fix":      with("accept-data-loss", about("Perform repairs that lose data in the cluster of %s?")),
-		"migrate run":      with("replace", about("Replace the data of this deployment with that of %s?")),
-		"migrate rollback": with("overwrite-source", always("Discard the writes that the source took after the cutover?")),
-		"migrate finish":   always("End the migration? It cannot be rolled back afterward."),
+		"cluster fix": with("accept-data-loss", about("Perform repairs that lose data in the cluster of %s?")),
+		"migrate run": with("replace", about("Replace the data of this deployment with that of %s?")),
+		"migrate rollback": func(c *cli.Context) string {
+			return cmp.Or(with("force", always("Reopen the source, and lose the target's writes that it lacks?"))(c),
+				with("overwrite-source", always("Discard the writes that the source took after the cutover?"))(c))
+		},
+		"migrate finish": always("End the migration? It cannot be rolled back afterward."),
 	}
 }
 

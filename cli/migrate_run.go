@@ -9,6 +9,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/urfave/cli/v2"
 
@@ -33,7 +34,10 @@ until rollback or finish. Run it again to resume.
     vedette migrate run redis1:26379 --source-password-file redis.password
     vedette migrate cutover      # in another terminal
 
-Exit status: 0 done, 1 blockers or differences, 2 refused, failed or interrupted.`
+Exit status: 0 done, 1 blockers or differences, 2 refused, failed or interrupted, 3 rolled back by force.`
+
+// minMigrationDeadline leaves time for two heartbeats of the driver.
+const minMigrationDeadline = 2 * time.Second
 
 func migrateRunCommands(std Streams) []*cli.Command {
 	skipVerify := switchFlag("skip-verify", "do not compare the keys first")
@@ -51,6 +55,7 @@ func migrateRunCommands(std Streams) []*cli.Command {
 				&cli.StringFlag{Name: "source-master", EnvVars: []string{"VEDETTE_SOURCE_MASTER"}, Usage: "`NAME` of the source's master, if its sentinels monitor several"},
 				&cli.StringFlag{Name: "until", Value: "finish", Usage: "exit at `STEP`: check (changes nothing), verified, cutover (performs it) or finish"},
 				switchFlag("replace", "overwrite the target's data"),
+				switchFlag("scan", "copy with SCAN and DUMP instead of replication; needs --writes-stopped"),
 				switchFlag("accept-blockers", "start although the compatibility check found blockers"),
 				switchFlag("accept-shrink", "copy again although the source has lost most of its keys"),
 				switchFlag("import-users", "create the source's ACL users on the target"),
@@ -74,8 +79,11 @@ func migrateRunCommands(std Streams) []*cli.Command {
 		goal(importer.Cutover, "fence the source, and open the target",
 			"Stops the source's sentinels from failing over, fences all its servers, and drains its stream.", accept...),
 		goal(importer.Rollback, "close the target, and reopen the source with all writes",
-			"Checks that the source can hold the data and has caught up. The target stays closed until finish.",
-			skipVerify, switchFlag("overwrite-source", "discard what a source that lost its fence may have accepted")),
+			"Checks that the source can hold the data and has caught up. The target stays closed until finish.\n"+
+				"With --force, the source is reopened even if the target is down, and the exit status is 3.",
+			skipVerify, switchFlag("overwrite-source", "discard what a source that lost its fence may have accepted"),
+			switchFlag("force", "reopen the source without the target, and lose the writes that it lacks"),
+			&cli.StringFlag{Name: "record", DefaultText: "the one that cutover saved", Usage: "`FILE` with the source's original settings, for --force"}),
 		goal(importer.Abort, "end a migration before the cutover", "Lifts any fence on the source. The target keeps what was copied, and takes writes again."),
 		goal(importer.Finish, "end a migration after the cutover or rollback", "After a cutover, the source stays fenced and no longer follows. After a rollback, the target is reopened."),
 	}
@@ -92,7 +100,12 @@ func driverCommand(std Streams, c cli.Command, act func(*cli.Context, *importer.
 		if takesSource := c.Command.Name == "run"; c.NArg() > 1 || takesSource != c.Args().Present() || takesSource && !isHostPort(c.Args().First()) {
 			return usagef("usage: %s", strings.Replace(c.Command.UsageText, "SOURCE", "HOST:PORT", 1))
 		}
-		d := &importer.Driver{Listen: c.String("listen"), Rate: int(c.Uint("rate")), AcceptShrink: c.Bool("accept-shrink"),
+		if c.IsSet("deadline") && c.Duration("deadline") < minMigrationDeadline {
+			return usagef("--deadline must be at least %v", minMigrationDeadline)
+		} else if c.IsSet("record") && !c.Bool("force") {
+			return usagef("--record needs --force")
+		}
+		d := &importer.Driver{StateDir: stateDir(), Listen: c.String("listen"), Rate: int(c.Uint("rate")), AcceptShrink: c.Bool("accept-shrink"),
 			Log: func(format string, args ...any) {
 				if !c.Bool("quiet") {
 					printLinef(std.Err, format, args...)
@@ -114,13 +127,15 @@ func driverCommand(std Streams, c cli.Command, act func(*cli.Context, *importer.
 		settings.reloadCredentials(&a)
 		d.Target = admin.Open(a)
 		defer d.Target.Close()
-		if d.Name, err = d.Target.MasterName(c.Context); err != nil {
-			return withTargetAuthHint(err)
+		switch d.Name, err = d.Target.MasterName(c.Context); {
+		case c.Bool("force") && !errors.As(err, new(admin.AmbiguousError)):
+			return forceRollback(c, std, d)
+		case err != nil:
+			err = withTargetAuthHint(err)
+		default:
+			err = act(c, d)
 		}
-		if err = act(c, d); errors.Is(err, context.Canceled) {
-			return errors.New("interrupted: run the same command to resume")
-		}
-		return err
+		return withSituation(c, d, err)
 	}
 	return &c
 }
@@ -142,6 +157,7 @@ func migrationSourceFlags() (flags []cli.Flag) {
 		&cli.BoolFlag{Name: "source-tls", DisableDefaultText: true, EnvVars: []string{"VEDETTE_SOURCE_TLS"}, Usage: "connect to the source with TLS; implied by its other TLS options"},
 		&cli.StringFlag{Name: "listen", EnvVars: []string{"VEDETTE_MIGRATE_LISTEN"}, DefaultText: "a free port", Usage: "`[HOST]:PORT` at which the source reaches this process, to follow the target"},
 		&cli.StringSliceFlag{Name: "ignore", Usage: "`HOST:PORT,...` of source servers or sentinels that are permanently gone"},
+		&cli.DurationFlag{Name: "deadline", DefaultText: "15s without a writable side, otherwise 1m", Usage: "`TIME` after which a step that makes no progress is given up"},
 		&cli.UintFlag{Name: "rate", Value: 20000, Usage: "check and verify at most `N` keys per second; 0 for no limit"},
 		switchFlag("quiet", "do not print progress to standard error"))
 }
@@ -224,14 +240,20 @@ func migrateRun(c *cli.Context, std Streams, d *importer.Driver) error {
 		}
 	case s.Source != c.Args().First() || until == "check":
 		return fmt.Errorf("a migration from %s is in the phase %s: resume it, or end it with vedette migrate abort or finish", admin.Printable(s.Source), s.Phase)
+	case c.Bool("scan") && s.NoStream == "":
+		return errors.New("this migration uses replication: run vedette migrate abort, and start again with --scan")
 	default:
 		if err := importOnResume(c, std, d, s); err != nil {
 			return err
+		} else if until == "verified" {
+			if err := d.DiscardVerification(c.Context); err != nil {
+				return err
+			}
 		}
 	}
 	report := migrationReporter(d)
 	s, err = d.Run(c.Context, true, func(s *importer.State) bool {
-		if report(s); s == nil || s.Phase == cutover.RolledBack {
+		if report(s); s == nil || s.Reached(importer.Rollback) {
 			return true
 		}
 		copied := s.Phase != cutover.Starting && s.Phase != cutover.Copying
@@ -247,17 +269,21 @@ func migrateRun(c *cli.Context, std Streams, d *importer.Driver) error {
 	case until == "cutover":
 		return migrateTo(c, std, d, importer.Cutover)
 	}
-	return migrateResult(c, std, s, describeMigration(s), s != nil && s.Phase == cutover.Following && !s.Ready(), false)
+	return migrateResult(c, std, s, describeMigration(s), s != nil && s.Phase == cutover.Following && !s.Ready(), s != nil && s.Forced)
 }
 
 // startMigration checks both sides, imports users and settings, and records the migration.
 func startMigration(c *cli.Context, std Streams, d *importer.Driver) error {
-	v, err := d.Survey(c.Context, importer.Plan{Source: c.Args().First(), MasterName: c.String("source-master"), Replace: c.Bool("replace")}, c.String("until") == "check")
+	plan := importer.Plan{Source: c.Args().First(), MasterName: c.String("source-master"), Replace: c.Bool("replace")}
+	if c.Bool("scan") {
+		plan.NoStream = importer.ChosenScan
+	}
+	v, err := d.Survey(c.Context, plan, c.String("until") == "check")
 	if err != nil {
 		return err
 	}
 	v.CheckImports(c.Bool("import-users"), c.Bool("import-settings"))
-	lines := describePlan(&v.Plan)
+	lines := append(describePlan(&v.Plan), adviseSnapshot(&v.Plan)...)
 	offer := func(flag, action string) {
 		if c.Bool(flag) {
 			lines = append(lines, "--"+flag+" "+action)
@@ -366,9 +392,11 @@ func importChange(c *cli.Context, std Streams, d *importer.Driver, change desire
 // migrateTo sets a goal, and waits until it is reached or withdrawn.
 func migrateTo(c *cli.Context, std Streams, d *importer.Driver, goal importer.Goal) error {
 	request := importer.Request{Goal: goal, Ignore: c.StringSlice("ignore"), SkipVerify: c.Bool("skip-verify"),
-		NoRollback: c.Bool("no-rollback"), WritesStopped: c.Bool("writes-stopped"), OverwriteSource: c.Bool("overwrite-source")}
+		NoRollback: c.Bool("no-rollback"), WritesStopped: c.Bool("writes-stopped"), OverwriteSource: c.Bool("overwrite-source"),
+		DeadlineMS: c.Duration("deadline").Milliseconds()}
 	var back []string
 	s, err := d.Load(c.Context)
+	d.Remember(s)
 	if err == nil && s == nil && goal == importer.Abort {
 		var closed bool
 		if closed, err = d.TargetClosed(c.Context); closed { // committing a record proves that there is no other
@@ -405,5 +433,5 @@ func migrateTo(c *cli.Context, std Streams, d *importer.Driver, goal importer.Go
 	case !s.Reached(goal):
 		return fmt.Errorf("no %s: another command has changed the migration", goal)
 	}
-	return migrateResult(c, std, s, describeMigration(s), false, false)
+	return migrateResult(c, std, s, describeMigration(s), false, s != nil && s.Forced)
 }

@@ -24,7 +24,7 @@ func (m *Machine) Facts(now time.Time, name string) *topology.Set {
 		Master: m.serverFacts(now, w, w.Master), Undecided: m.decisionBlocker(now, w), Held: m.suppressionFacts(now, w),
 		Contested: slices.Contains(m.quorum.Contested, name), Foreign: m.quorum.Strangers,
 		NotInForce: m.NotInForce(name), Copies: m.noLossFacts(w), Sentinels: m.sentinelFacts(now, w),
-		Zones: w.Settings().ZoneRules(), Detection: w.Detection(),
+		Zones: w.Settings().ZoneRules(), Detection: w.Detection(), Migration: w.Agreed.Migration.Status(),
 	}
 	if w.Agreed.Shard != nil {
 		f.Cluster = w.Agreed.Shard.Cluster

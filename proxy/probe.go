@@ -52,6 +52,8 @@ func (d *router) probeMaster(ctx context.Context, addr string) {
 			failingSince = time.Time{} // keep trying, to notice the repair
 		case p.Result == proxymsg.ResultSkipped:
 			failingSince, delay = time.Time{}, noHeartbeatsRetry // servers count failed logins
+		case p.Result == proxymsg.ResultClosed:
+			failingSince, delay = time.Time{}, failedProbeInterval
 		case !p.Failed():
 			failingSince = time.Time{}
 		case failingSince.IsZero():
@@ -97,6 +99,8 @@ func classifyProbe(reply string, err error) proxymsg.Probe {
 		return proxymsg.Probe{Result: proxymsg.ResultTimeout}
 	case err != nil:
 		return failure(proxymsg.ResultUnreachable, describe(err))
+	case refused && proxymsg.IsClosed(reason):
+		return proxymsg.Probe{Result: proxymsg.ResultClosed}
 	case refused:
 		return failure(proxymsg.ResultRefused, reason)
 	case reply == proxymsg.ProbeReadOnly:

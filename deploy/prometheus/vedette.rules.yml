@@ -38,7 +38,7 @@ groups:
           runbook_url: https://github.com/vedette-ha/vedette/blob/main/docs/runbooks/VedetteMasterAlone.md
       - alert: VedetteServiceDegraded
         expr: |
-          max by (master, kind, about) (vedette_sentinel_finding{kind=~"no-connections|wrong-server|disk-hung|disk-slow|slow-commands|stalls|network|dns|slow-connections|slow|client-pause|proxy|proxy-port|writes-fail|slow-replica|overload"})
+          max by (master, kind, about) (vedette_sentinel_finding{kind=~"no-connections|wrong-server|disk-hung|disk-slow|slow-commands|stalls|network|dns|slow-connections|slow|client-pause|proxy|proxy-port|writes-fail|slow-replica|overload|migration-stalled"})
           unless on (master) max by (master) (vedette_sentinel_master_up) == 0
         for: 2m
         labels: {severity: critical}
@@ -232,7 +232,7 @@ groups:
       - alert: VedetteFinding
         expr: |
           max by (master, kind, about) (
-            vedette_sentinel_finding{health=~"degraded|down", kind!~"backup-stale|no-connections|wrong-server|disk-hung|disk-slow|slow-commands|stalls|network|dns|slow-connections|slow|client-pause|proxy|proxy-port|writes-fail|slow-replica|overload"}
+            vedette_sentinel_finding{health=~"degraded|down", kind!~"backup-stale|no-connections|wrong-server|disk-hung|disk-slow|slow-commands|stalls|network|dns|slow-connections|slow|client-pause|proxy|proxy-port|writes-fail|slow-replica|overload|migration-stalled"}
             # The alerts about a replica set cover the findings that cause them.
             unless (vedette_sentinel_finding{health="down"} and on (master) ALERTS{alertname="VedetteMasterDown"})
             unless (vedette_sentinel_finding{kind=~"no-replica|awaited|one-copy"} and on (master) ALERTS{alertname=~"VedetteMaster.+"})

@@ -25,8 +25,7 @@ func TestOnlyDiscoveryFindsTheMaster(t *testing.T) {
 		"internal/admin/shards/replace.go":   1, // matches a known master's run ID
 		"cli/internal/importer/cutover.go":   1, // no-loss state, through Any
 		"cli/internal/importer/plan.go":      1, // master names
-		"cli/internal/importer/source.go":    2, // each sentinel's quorum, and that all agree
-		"cli/internal/importer/rollback.go":  1, // each sentinel's view of a known master
+		"cli/internal/importer/roles.go":     1, // each source sentinel's quorum, and that all agree
 		"vedettetest/wait.go":                1, // checks that all sentinels agree
 	}
 	query := regexp.MustCompile(`(?i)"sentinel",\s*"masters?"|"get-master-addr-by-name"`)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/client"
+	"github.com/vedette-ha/vedette/internal/cutover"
 	"github.com/vedette-ha/vedette/internal/diagnosis"
 	"github.com/vedette-ha/vedette/internal/discovery"
 	"github.com/vedette-ha/vedette/internal/resp"
@@ -25,6 +26,9 @@ func (p *Snapshot) facts(m *Master, r *report, nodes map[string]nodeReply, views
 		f = r.deriveFacts(m)
 	}
 	f.At = p.At
+	if f.Migration == nil && m.MigrationPhase != "" { // an older sentinel does not say whether there is a driver
+		f.Migration = &cutover.Status{Phase: cutover.Phase(m.MigrationPhase), Source: m.MigrationSource, Driver: "unknown", Beat: p.At}
+	}
 	if s := p.Sentinel(r.source.addr); s != nil && s.Known == "" {
 		// No peer has reported this sentinel's announced address yet, so use the one that it reports
 		// itself.

@@ -1,11 +1,10 @@
 // Package cutover defines the record of a migration in the sentinels' Raft log. `vedette migrate` writes it.
-// The sentinels only store it, and show its phase in SENTINEL MASTER.
+// The sentinels store it, show its phase in SENTINEL MASTER, and diagnose its [Status]. table.go has the transitions.
 package cutover
 
 import (
 	"encoding/json"
 	"errors"
-	"slices"
 	"time"
 )
 
@@ -29,11 +28,6 @@ const (
 // Known reports whether this version defines p.
 func (p Phase) Known() bool { return p.Rank() >= 0 }
 
-// Rank returns the position of p among the phases, or -1.
-func (p Phase) Rank() int {
-	return slices.Index([]Phase{Starting, Copying, Following, Fencing, Opening, Open, Closing, Reopening, RolledBack}, p)
-}
-
 // OnTarget reports whether a proxy's clients belong on the target.
 func (p Phase) OnTarget() bool { return p == Open || p == Closing }
 
@@ -56,7 +50,7 @@ type Record struct {
 	Version string `json:"version"`
 	Phase   Phase  `json:"phase"`
 	Source  string `json:"source"` // host:port, as the operator gave it
-	// Detail is opaque to the sentinels, so that the tool can add fields without a new feature level.
+	// The sentinels store Detail verbatim, so that the tool can add fields without a new feature level.
 	Detail json.RawMessage `json:"detail,omitempty"`
 }
 

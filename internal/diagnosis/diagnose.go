@@ -18,6 +18,7 @@ func Diagnose(f *topology.Set) []Finding {
 	ck := &checker{f: f, explainedBy: map[string]*Finding{}}
 	ck.checkReplicaSet()
 	ck.checkPath()
+	checkMigration(ck)
 	ck.checkSymptoms()
 	ck.checkLosses()
 	ck.checkBackups()

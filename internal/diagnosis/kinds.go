@@ -57,6 +57,7 @@ var catalog = [...]KindInfo{
 	{KindClusterMasterDown, Down, shared, "a Redis Cluster master is down, and no replica was promoted"},
 	{KindSlotsBlocked, Down, shared, "a slot migration in a Redis Cluster has stalled during its handover"},
 	{KindClusterDown, Down, shared, "a Redis Cluster node replies `CLUSTERDOWN`, usually because it cannot reach a majority of the masters"},
+	{KindMigrationStalled, Down, 0, "a cutover or rollback of `vedette migrate` has stopped while neither side takes writes"},
 	{KindMasterDown, Down, 0, "the master is down"},
 	{KindStaleMaster, Degraded, 0, "the master restarted with older data than another server has, or is recorded to have"},
 	{KindAwaitingServer, Degraded, 0, "the sentinels wait for a server that may have newer data"},
@@ -219,6 +220,7 @@ const (
 	KindClusterMasterDown    Kind = "cluster-master-down"
 	KindSlotsBlocked         Kind = "slots-held"
 	KindClusterDown          Kind = "cluster-down"
+	KindMigrationStalled     Kind = "migration-stalled"
 	KindMasterDown           Kind = "master-down"
 	KindStaleMaster          Kind = "stale"
 	KindAwaitingServer       Kind = "awaited"

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/vedette-ha/vedette/internal/cutover"
 	"github.com/vedette-ha/vedette/internal/proxymsg"
 	"github.com/vedette-ha/vedette/internal/text/plural"
 	"github.com/vedette-ha/vedette/internal/topology"
@@ -27,7 +28,7 @@ func WriteVerdict(f *topology.Set, found []Finding) Verdict {
 		if p.Probe.Result == proxymsg.ResultOK {
 			confirmed++
 		}
-		if p.Probe.Result == proxymsg.ResultOK || p.Probe.FailingSeconds > 0 {
+		if p.Probe.Result == proxymsg.ResultOK || p.Probe.FailingSeconds > 0 && !findsClosed(p) {
 			probed++
 		}
 	}
@@ -43,6 +44,8 @@ func WriteVerdict(f *topology.Set, found []Finding) Verdict {
 		return Verdict{Down, "Not served", "the master is down"}
 	case !m.Available() && confirmed == 0:
 		return Verdict{Degraded, "Unknown", "this sentinel cannot reach the master"}
+	case f.Migration != nil && f.Migration.Phase != cutover.Open:
+		return migrationVerdict(f)
 	case has(m.Addr, KindMemoryFull):
 		return Verdict{Down, "Rejected", "the master has reached maxmemory"}
 	case has(m.Addr, KindClientPause, KindGuardWaiting):

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/info"
+	"github.com/vedette-ha/vedette/internal/proxymsg"
 	"github.com/vedette-ha/vedette/internal/text/human"
 	"github.com/vedette-ha/vedette/internal/text/plural"
 	"github.com/vedette-ha/vedette/internal/text/shellquote"
@@ -265,6 +266,9 @@ func (ck *checker) explainSignal(f *Finding, r *topology.Report, s *info.Signal,
 		f.reclassify(KindWritesToReplica)
 		f.Cause = fmt.Sprintf("Clients are writing to %s: %s gets READONLY errors.", human.LowerFirst(subject), client)
 		f.advise("Clients must use a proxy, or get the master's address from the sentinels", ck.sentinelCommand("GET-MASTER-ADDR-BY-NAME %s", ck.name()))
+		if proxymsg.IsClosed(s.Text) {
+			f.advise("A migration has closed it. To see which side takes writes", ck.managementCommand("migrate status"))
+		}
 	case "OOM":
 		f.reclassify(KindMemoryFull)
 		f.Cause = subject + " rejects commands with OOM: it cannot free enough memory within maxmemory."

@@ -80,12 +80,13 @@ type Server struct {
 	Loaded         int64           `json:"-"`        // keys in the last RDB file that was loaded
 	Loading        bool            // a dataset is being loaded
 	LoadingLeft    time.Duration   // loading_eta_seconds
-	Indexing       bool            `json:"-"` // a search index is being built
-	StartedWithout bool            `json:"-"` // data files were missing at startup
-	Forgetful      bool            `json:"-"` // a restart keeps the data but not ReplID: AOF, or Redis before 7
-	Dataset        lineage.Dataset `json:"-"` // replication history of the current dataset
-	Discarded      lineage.Dataset `json:"-"` // history of the dataset that a recent full sync replaced
-	Demoted        lineage.Dataset `json:"-"` // replication history at the last demotion
+	Indexing       bool            `json:"-"`         // a search index is being built
+	Importing      bool            `json:",omitzero"` // a migration has closed it to writes
+	StartedWithout bool            `json:"-"`         // data files were missing at startup
+	Forgetful      bool            `json:"-"`         // a restart keeps the data but not ReplID: AOF, or Redis before 7
+	Dataset        lineage.Dataset `json:"-"`         // replication history of the current dataset
+	Discarded      lineage.Dataset `json:"-"`         // history of the dataset that a recent full sync replaced
+	Demoted        lineage.Dataset `json:"-"`         // replication history at the last demotion
 	Guard          lineage.Guard   // protection against data loss on master restart; empty if not reported
 	LastStop       lineage.Stop    `json:"-"` // how the previous process ended
 	LastRunID      string          `json:"-"` // run ID of the previous process, if it stopped gracefully

@@ -207,6 +207,8 @@ func (p *serverParser) dataset(f Field) {
 		p.LoadingLeft = time.Duration(clamp(value, 0, maxSeconds)) * time.Second
 	case "vedette_indexes_building":
 		p.Indexing = value != "0"
+	case "vedette_importing":
+		p.Importing = true
 	case "vedette_started_without":
 		p.StartedWithout = true
 	case "aof_enabled":

@@ -1,7 +1,11 @@
 // Package proxymsg defines the messages that proxies and sentinels exchange.
 package proxymsg
 
-import "github.com/vedette-ha/vedette/internal/info"
+import (
+	"strings"
+
+	"github.com/vedette-ha/vedette/internal/info"
+)
 
 const (
 	// DrainChannel is where a sentinel publishes a master's name to request an immediate [Heartbeat].
@@ -95,6 +99,7 @@ const (
 	ResultOK          = "ok"
 	ResultPing        = "ping"    // the server does not support probes, but has replied
 	ResultSkipped     = "skipped" // the proxy's own user may not probe
+	ResultClosed      = "closed"  // a migration has closed the master, as intended
 	ResultUnreachable = "unreachable"
 	ResultTimeout     = "timeout"
 	ResultRefused     = "refused"
@@ -105,3 +110,6 @@ const (
 func (p *Probe) Failed() bool {
 	return p.Result == ResultUnreachable || p.Result == ResultTimeout || p.Result == ResultRefused || p.Result == ResultReadOnly
 }
+
+// IsClosed reports whether the reason for a refused probe is a migration.
+func IsClosed(reason string) bool { return strings.HasPrefix(reason, "READONLY A migration ") }

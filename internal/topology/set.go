@@ -3,6 +3,7 @@ package topology
 import (
 	"time"
 
+	"github.com/vedette-ha/vedette/internal/cutover"
 	"github.com/vedette-ha/vedette/internal/desired"
 )
 
@@ -58,6 +59,8 @@ type Set struct {
 	Backups    *Backups  `json:",omitempty"` // nil if no backup was reported
 	Zones      ZoneRules `json:",omitzero"`
 	Detection  Detection `json:",omitzero"`
+	// Migration is nil unless the replica set is the target of vedette migrate.
+	Migration *cutover.Status `json:",omitempty"`
 	// Config compares the settings and users of the servers.
 	Config desired.Report `json:",omitzero"`
 

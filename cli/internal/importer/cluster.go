@@ -12,6 +12,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/vedette-ha/vedette/cli/internal/migration"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/internal/slot"
 )
@@ -223,7 +224,7 @@ func (all shards) disagreement() (string, error) {
 		var have []string
 		for _, args := range [][]any{{"FUNCTION", "LIST", "WITHCODE"}, {"FT._LIST"}} {
 			v, err := sh.do(args...)
-			if err != nil && !hasPrefix(err, "ERR") { // ERR means that the server lacks the command
+			if err != nil && !migration.Unsupported(err) {
 				return "", err
 			}
 			for _, e := range v.Array {

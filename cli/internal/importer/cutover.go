@@ -1,13 +1,17 @@
 package importer
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
+	"github.com/vedette-ha/vedette/cli/internal/migration"
 	"github.com/vedette-ha/vedette/internal/cutover"
 	"github.com/vedette-ha/vedette/internal/info"
 )
@@ -20,71 +24,81 @@ func (f *follower) cutOver(ctx context.Context, s *State) error {
 	if err := f.checkTarget(ctx); err != nil {
 		return err
 	}
-	streams, fences := s.NoStream == "", s.NoFence == "" || s.VolatileFence
-	if reason, err := f.objection(ctx, s); err != nil {
-		return err
-	} else if reason != "" {
-		return f.refuseCutover(ctx, s, reason)
+	reason, err := f.objection(ctx, s)
+	if err == nil && reason == "" {
+		reason, err = f.switchOver(ctx, s)
 	}
-	// Proxies hold their clients from the next phase on, so the target must not have a backlog then.
-	if _, err := f.catchUp(ctx, streams); err != nil {
-		return err
+	if hasPrefix(err, "ERR", "NOPERM", "EXECABORT") && s.Phase != cutover.Opening {
+		reason, err = fmt.Sprintf("a command was refused: %v. Each process of the source must allow the commands of a cutover, and be able to replace "+
+			"its configuration file; in a container, mount the directory, not the file", err), nil
 	}
-	fence, err := s.Fence, error(nil)
-	if fences {
-		if fence, err = f.planFence(ctx, s); err != nil {
-			return err
+	if err == nil && reason != "" {
+		_, err = f.unfence(ctx, s, reason)
+	}
+	return err
+}
+
+// switchOver executes the phases Fencing and Opening, or returns a reason to refuse the cutover.
+func (f *follower) switchOver(ctx context.Context, s *State) (reason string, err error) {
+	planned := *s
+	if planned.Phase = cutover.Fencing; s.NoFence == "" || s.VolatileFence {
+		if planned.Fence, err = f.planFence(ctx, s); err != nil {
+			return "", err
 		}
 	}
-	if err := f.advance(ctx, s, cutover.Fencing, func(s *State) { s.Fence = fence }); err != nil {
-		return err
+	escape, err := f.rehearse(ctx, &planned)
+	defer escape.close()
+	if err != nil {
+		return "", err
 	}
-	announced := time.Now()
-	// This comes before clients are affected. After the cutover, Redis Sentinel would no longer demote a former master.
-	if err := f.confirmRoles(ctx, s); err != nil {
-		return err
+	// Proxies hold their clients from the next phase on, so the target must not have a backlog then. After the cutover,
+	// Redis Sentinel would no longer demote a former master.
+	if err := cmp.Or(f.confirmRoles(ctx, &planned), f.catchUp(ctx, s.NoStream == "")); err != nil {
+		return "", err
 	}
-	if fences {
-		// A server that cannot save the fence shows here, before any client is affected.
-		err = f.shards.each(func(_ int, sh shard) error {
-			if err := f.claim(ctx, sh.conn); err != nil || fence.Volatile {
-				return err
-			}
-			return sh.all([]any{"CONFIG", "REWRITE"})
-		})
-		if err == nil {
-			err = f.changeOthers(ctx, s, f.shards.addrs(), true)
-		}
+	f.Remember(&planned)
+	if err := f.advance(ctx, s, cutover.Fencing, func(s *State) { s.Fence, s.SourceClosed = planned.Fence, false }); err != nil {
+		return "", err
 	}
+	paused, err := f.fence(ctx, s)
 	if err == nil {
-		sleep(ctx, cutover.ProxyNotice-time.Since(announced))
-		_, err = f.catchUp(ctx, streams)
+		reason, err = f.confirmStopped(ctx, s)
 	}
-	paused := time.Now()
-	if err == nil && fences {
-		err = f.shards.each(func(_ int, sh shard) error { return fenceMaster(sh, s) })
+	if err == nil && reason == "" {
+		reason, err = f.drain(ctx, s.NoStream == "")
 	}
-	if hasPrefix(err, "ERR", "NOPERM", "EXECABORT") {
-		return f.refuseCutover(ctx, s, fmt.Sprintf("the source cannot be fenced: %v", err))
-	} else if err != nil {
-		return err
+	if err == nil && reason == "" { // a sentinel without a majority still serves reads
+		_, err = f.commit(ctx, unchanged)
 	}
-	if s.keepsFailingOver() {
-		if err := f.confirmRoles(ctx, s); err != nil {
-			return err
-		}
-	}
-	if difference, err := f.drain(ctx, streams); err != nil {
-		return err
-	} else if difference != "" {
-		return f.refuseCutover(ctx, s, difference)
+	if err != nil || reason != "" {
+		escape.lift(f.Driver, &planned)
+		return reason, err
 	}
 	if err := f.advance(ctx, s, cutover.Opening, nil); err != nil {
-		return err
+		return "", fmt.Errorf("record the cutover: %v", err) // not a refusal, because it may have been committed
 	}
 	f.applying.Lock() // the rest of the stream has only expirations
 	defer f.applying.Unlock()
-	return f.openAfter(ctx, s, paused)
+	return "", f.open(ctx, s, paused)
+}
+
+// fence fences the source, its masters last, and returns when these stopped taking writes.
+func (f *follower) fence(ctx context.Context, s *State) (paused time.Time, err error) {
+	announced := time.Now()
+	if s.Fence != nil {
+		err = f.fenceOthers(ctx, s, f.shards.addrs())
+	}
+	if err == nil {
+		sleep(ctx, cutover.ProxyNotice-time.Since(announced))
+		err = f.catchUp(ctx, s.NoStream == "")
+	}
+	if paused = time.Now(); err == nil && s.Fence != nil { // the rehearsal has claimed these servers
+		err = f.shards.each(func(_ int, sh shard) error { return fenceMaster(sh, s) })
+	}
+	if err == nil {
+		err = f.confirmRoles(ctx, s)
+	}
+	return paused, err
 }
 
 // objection returns why the state of a side forbids a cutover, or "". Its last step updates the imported users.
@@ -116,6 +130,11 @@ func (f *follower) objection(ctx context.Context, s *State) (string, error) {
 	}
 	if difference, err := f.shards.disagreement(); err != nil || difference != "" {
 		return difference, err
+	}
+	if s.NoWayBack == "" && !s.NoRollback {
+		if fault, err := f.testWayBack(ctx, s, f.shards[0].conn); err != nil || fault != "" {
+			return "a rollback would be impossible: " + fault + ". Pass --no-rollback to accept that", err
+		}
 	}
 	return f.reviewUsers(ctx, s, f.shards[0].conn)
 }
@@ -154,7 +173,13 @@ func (f *follower) planFence(ctx context.Context, s *State) (*Fence, error) {
 			return nil, fmt.Errorf("%s is ignored, or is no longer the source's master", addr)
 		}
 	}
-	return fence, nil
+	target, _, err := f.dialTarget(ctx)
+	if err != nil {
+		return nil, err
+	}
+	own, err := target.info()
+	fence.TargetServers = append(slices.Sorted(maps.Keys(own.replicas())), target.addr)
+	return fence, err
 }
 
 // checkTarget returns an error unless the target can acknowledge writes in no-loss mode.
@@ -208,7 +233,7 @@ func (f *follower) confirmRoles(ctx context.Context, s *State) error {
 	}
 	return f.eachServer(ctx, s, f.shards.addrs(), func(c *conn) error {
 		switch now, err := c.info(); {
-		case err != nil || now["role"] != "master":
+		case err != nil || now["role"] == "slave":
 			return err
 		case !s.Cluster() || now.keys() > 0:
 			return fmt.Errorf("%s is another master of the source (if it is no longer part of it, shut it down, and pass --ignore %[1]s)", c.addr)
@@ -229,73 +254,80 @@ func (f *follower) drain(ctx context.Context, streams bool) (difference string, 
 	if difference, err := f.shards.disagreement(); err != nil || difference != "" {
 		return difference, err
 	}
-	keys, err := f.catchUp(ctx, streams)
-	if err != nil || !frozen || !streams {
+	if err := f.catchUp(ctx, streams); err != nil {
 		return "", err
 	}
 	c, _, err := f.dialTarget(ctx)
 	if err != nil {
 		return "", err
 	}
-	target, err := c.info()
-	switch {
-	case err != nil || keys == target.keys():
+	// The source can only lose keys now, by expiry. It is counted last, so it must never have more than the target.
+	copied, err := shards{{conn: c}}.countKeys()
+	keys, sourceErr := f.shards.countKeys()
+	switch err = cmp.Or(err, sourceErr); {
+	case err != nil || keys == copied || keys < copied && !(frozen && streams):
 		return "", err
-	case time.Since(began) >= freezeMS*time.Millisecond:
+	case keys < copied && time.Since(began) >= freezeMS*time.Millisecond:
 		return "", fmt.Errorf("the target took more than %d ms to catch up", freezeMS)
 	}
-	return fmt.Sprintf("the source has %d keys, and the target has %d", keys, target.keys()), nil
+	return fmt.Sprintf("the source has %d keys, and the target has %d", keys, copied), nil
 }
 
-// refuseCutover gives the source its writes back, and withdraws the goal.
-func (f *follower) refuseCutover(ctx context.Context, s *State, reason string) error {
-	if s.Fence != nil {
-		if err := f.liftFence(ctx, s); err != nil {
-			return err
-		}
-	}
-	return f.advance(ctx, s, cutover.Following, func(s *State) {
-		s.Goal, s.Fence, s.Refusal = "", nil, reason+". The source still takes writes"
-	})
-}
-
-// liftFence undoes the fence before the target has been opened.
-func (d *Driver) liftFence(ctx context.Context, s *State) error {
-	err := d.eachServer(ctx, s, nil, func(c *conn) error {
-		if err := d.claim(ctx, c); err != nil {
-			return err
-		}
-		if fenced, err := isFenced(c); err != nil {
-			return err
-		} else if fenced {
-			return setFence(c, s.Fence, false)
-		} else if s.Fence.Volatile {
-			return nil
-		}
-		// An earlier attempt may have failed to save. A server that never could must not prevent an abort.
-		_, err := c.do("CONFIG", "REWRITE")
-		if isReply(err) {
-			d.Log("Warning: %v. If its configuration file has min-replicas-to-write %s, remove that before it restarts.", err, unreachable)
-			return nil
-		}
+// countKeys returns the current number of the applications' keys.
+func (all shards) countKeys() (int64, error) {
+	var n atomic.Int64
+	err := all.each(func(_ int, sh shard) error {
+		now, err := sh.census()
+		own, _ := sh.do("EXISTS", migration.ServiceKey) // the other shards refuse
+		n.Add(now.keys() - own.Int)
 		return err
 	})
+	return n.Load(), err
+}
+
+// resumeOpening opens the target, unless that is still closed and the source has taken its writes back meanwhile.
+func (d *Driver) resumeOpening(ctx context.Context, s *State) error {
+	target, marker, err := d.dialTarget(ctx)
 	if err != nil {
 		return err
 	}
-	return d.changeSentinels(ctx, s, false)
+	var unfenced atomic.Pointer[string]
+	if copied, _ := target.info(); marker != "" && s.Fence != nil {
+		_ = d.eachServer(ctx, s, nil, func(c *conn) error { // the target has all the data of a source that is down
+			now, _ := c.census()
+			fenced, err := isFenced(c)
+			if err == nil && !fenced && now["role"] == "master" && !s.Fence.lostData(now, copied) {
+				unfenced.Store(&c.addr)
+			}
+			return nil
+		})
+	}
+	if unfenced.Load() == nil {
+		return d.open(ctx, s, time.Time{})
+	}
+	if err := d.claimIfAllowed(ctx, target); err != nil {
+		return err
+	} else if _, err := target.do("DATASET", "IMPORT", marker, s.ID+" copying"); err != nil { // so that a delayed opening fails
+		return err
+	} else if err := d.advance(ctx, s, cutover.Fencing, func(s *State) { s.Verified = nil }); err != nil {
+		return err
+	}
+	_, err = d.unfence(ctx, s, *unfenced.Load()+" lost its fence before the target was opened")
+	return err
 }
 
-// open resumes the last step of a cutover.
-func (d *Driver) open(ctx context.Context, s *State) error { return d.openAfter(ctx, s, time.Time{}) }
+// lostData reports whether a master of the source has less than half its share of the target's keys.
+func (f *Fence) lostData(master, target fields) bool {
+	return 2*master.keys()*int64(max(f.Shards, 1)) < target.keys()
+}
 
-// openAfter opens the target. paused is when the source stopped taking writes, if this process knows.
-func (d *Driver) openAfter(ctx context.Context, s *State, paused time.Time) error {
+// open opens the target. paused is when the source stopped taking writes, if this process knows.
+func (d *Driver) open(ctx context.Context, s *State, paused time.Time) error {
 	if _, err := d.setMarker(ctx, ""); err != nil {
 		return err
 	}
 	pause := pauseSince(paused)
-	return d.advance(ctx, s, cutover.Open, func(s *State) { s.Goal, s.PauseMS = "", pause })
+	return d.advance(ctx, s, cutover.Open, func(s *State) { s.Goal, s.Refusal, s.PauseMS = "", "", pause })
 }
 
 func pauseSince(t time.Time) int64 {

@@ -34,23 +34,29 @@ type follower struct {
 	// applying is held while a batch changes marker, and while the target is opened.
 	applying sync.Mutex
 	marker   string
+	witness  writeWitness
+
+	forked      bool      // the source has begun a snapshot
+	bufferLimit string    // see [replicaLimit]
+	synced      time.Time // when the target began to follow
 }
 
 // follow keeps the target up to date, and cuts over on request. It returns if a master of the source changes.
 func (d *Driver) follow(ctx context.Context, s *State) (err error) {
+	if s.Fence != nil { // an undone cutover could not reach all processes
+		if _, err := d.unfence(ctx, s, ""); err != nil {
+			return err
+		}
+	}
+	f := &follower{Driver: d, id: s.ID}
 	var tasks sync.WaitGroup
 	defer tasks.Wait()
 	ctx, fail := context.WithCancelCause(ctx)
 	defer func() {
 		if err != nil {
-			err = cmp.Or(context.Cause(ctx), err)
+			err = f.countFailure(cmp.Or(context.Cause(ctx), err))
 		}
 		fail(nil)
-		if stale := (staleCopy{}); errors.As(err, &stale) && stale.stray {
-			if d.strayKeys++; d.strayKeys >= maxFailedCopies { // with the same layout, so it is not a slot migration
-				err = refusal{err}
-			}
-		}
 	}()
 	tasks.Go(func() {
 		fail(cmp.Or(await(ctx, pollInterval, func() (bool, error) { return d.state.Load().Goal == Abort, nil }), errGoalChanged))
@@ -65,15 +71,7 @@ func (d *Driver) follow(ctx context.Context, s *State) (err error) {
 	if err := d.claim(ctx, target); err != nil {
 		return err
 	}
-	if s.Cluster() && s.Fence != nil { // a slot migration or a new copy must not wait behind the fence
-		if err := d.liftFence(ctx, s); err != nil {
-			return err
-		}
-		if err := d.advance(ctx, s, cutover.Following, func(s *State) { s.Fence = nil }); err != nil {
-			return err
-		}
-	}
-	f := &follower{Driver: d, id: s.ID, marker: marker}
+	f.marker = marker
 	at, resumes, err := f.connect(ctx, s)
 	if err != nil {
 		return err
@@ -97,7 +95,23 @@ func (d *Driver) follow(ctx context.Context, s *State) (err error) {
 	if s.Goal != Cutover { // what a cutover waits for stays visible across its attempts
 		d.problem.Store(new(string))
 	}
+	f.synced = time.Now()
 	return f.steer(ctx)
+}
+
+// countFailure keeps failures from causing one copy after another, and returns the error to report.
+func (f *follower) countFailure(err error) error {
+	switch stale, isStale := errors.AsType[staleCopy](err); {
+	case stale.stray:
+		if f.strayKeys++; f.strayKeys >= maxFailedCopies { // with the same layout, so it is not a slot migration
+			return refusal{err}
+		}
+	case !f.synced.IsZero() && time.Since(f.synced) > stableAfter:
+		f.copies = copyBackoff{}
+	case f.forked && !isStale && !isFatal(err) && !errors.Is(err, errResharding) && !errors.Is(err, errGoalChanged) && !errors.Is(err, context.Canceled):
+		return f.copies.failed(time.Now(), f.bufferLimit, err)
+	}
+	return err
 }
 
 // connect connects to the source's masters. It returns the target's checkpoint, and whether that fits their layout.
@@ -131,6 +145,11 @@ func (f *follower) connect(ctx context.Context, s *State) (at checkpoint, resume
 
 // sync resumes the streams, or copies snapshots first. It updates at.shards, and starts the tasks that apply the streams.
 func (f *follower) sync(ctx context.Context, s *State, target *conn, at checkpoint, resumes bool, tasks *sync.WaitGroup, fail func(error)) error {
+	f.bufferLimit = replicaLimit(f.shards[0].conn)
+	if err := f.copies.check(time.Now(), f.bufferLimit); err != nil {
+		sleep(ctx, beatInterval)
+		return err
+	}
 	links := make([]*conn, len(f.shards))
 	var fullSyncs atomic.Int64
 	options := f.Source
@@ -141,7 +160,9 @@ func (f *follower) sync(ctx context.Context, s *State, target *conn, at checkpoi
 		}
 		p := &at.shards[i]
 		reply, err := links[i].psync(p.replID, p.offset+1, []any{"capa", "eof", "capa", "psync2", "capa", "field-ttl", "capa", "rdb-14"}, []any{"version", "9.0.0"})
-		if err != nil {
+		if hasPrefix(err, "NOPERM") || migration.Unsupported(err) {
+			return refusef("%w. Allow replication, or run vedette migrate abort and start again with --scan", err)
+		} else if err != nil {
 			return err
 		}
 		if p.replID = reply[1]; reply[0] == "+FULLRESYNC" {
@@ -150,14 +171,14 @@ func (f *follower) sync(ctx context.Context, s *State, target *conn, at checkpoi
 		}
 		return nil
 	})
-	if err != nil {
+	if f.forked = fullSyncs.Load() > 0; err != nil {
 		return err
 	}
 	pending := newQueue(maxQueuedBytes)
 	receive := func() {
 		for i, link := range links {
 			f.applied[i].Store(at.shards[i].offset)
-			stream := &splitter{r: timedReader{link, link.Reader()}, db: at.shards[i].db}
+			stream := &splitter{r: timedReader{link, link.Reader()}, db: at.shards[i].db, inspect: f.witness.inspect}
 			tasks.Go(func() { fail(f.receive(ctx, i, stream, pending)) })
 			tasks.Go(func() {
 				fail(await(ctx, pollInterval, func() (bool, error) {
@@ -315,40 +336,50 @@ func (f *follower) watchSource(ctx context.Context, p Plan, at checkpoint) error
 	})
 }
 
-// catchUp waits until the target has all that the source has now, and returns the source's number of keys.
-func (f *follower) catchUp(ctx context.Context, streams bool) (int64, error) {
-	var keys atomic.Int64
-	err := f.shards.each(func(i int, sh shard) error {
+// catchUp waits until the target has all that the source has now.
+func (f *follower) catchUp(ctx context.Context, streams bool) error {
+	return f.shards.each(func(i int, sh shard) error {
 		now, err := sh.info()
-		if err == nil && now["role"] != "master" {
-			err = errors.New("the source has a new master")
-		}
-		if keys.Add(now.keys()); err != nil || !streams {
+		switch {
+		case err != nil:
 			return err
+		case now["role"] != "master":
+			return errors.New("the source has a new master")
+		case !streams:
+			return nil
+		case now.offset() < 0:
+			return fmt.Errorf("%s: %s", sh.addr, noOffset)
 		}
-		return await(ctx, time.Millisecond, func() (bool, error) { return f.applied[i].Load() >= now.offset(), nil })
+		var wait patience
+		return await(ctx, time.Millisecond, func() (bool, error) {
+			applied := f.applied[i].Load()
+			return applied >= now.offset(), wait.check(f.Driver, applied)
+		})
 	})
-	return keys.Load(), err
 }
 
 // steer verifies the copy, and waits for the cutover.
 func (f *follower) steer(ctx context.Context) error {
 	for verified := false; sleep(ctx, pollInterval); {
 		s := *f.state.Load()
-		// Without a stream, only a comparison shows that writes have stopped.
-		again := s.Goal == Cutover && !verified && (s.NoStream != "" || s.Verified != nil && s.Verified.Failure() != "")
+		again := s.Goal == Cutover && !verified && s.Verified != nil && s.Verified.Failure() != ""
 		var err error
 		switch {
+		case s.Phase != cutover.Following: // a stale read
 		case (s.Verified == nil || again) && !s.SkipVerify:
 			verified = s.Goal == Cutover
 			err = f.verify(ctx, &s)
+		case s.Goal != Cutover && s.Fence != nil:
+			_, err = f.unfence(ctx, &s, "")
+			sleep(ctx, beatInterval)
 		case s.Goal != Cutover:
 			verified = false
 			err = f.shards.each(func(_ int, sh shard) error { return sh.all([]any{"INFO", "cluster"}) }) // a keepalive; PING fails after a failed save
 		case !s.SkipVerify && s.Verified.Failure() != "":
-			err = f.refuseCutover(ctx, &s, s.Verified.Failure())
-			return cmp.Or(err, errGoalChanged)
+			_, err = f.unfence(ctx, &s, s.Verified.Failure())
+			return err
 		default:
+			f.forked = false // a failed cutover is not the fault of the copy
 			return f.cutOver(ctx, &s)
 		}
 		if err != nil {
@@ -358,31 +389,32 @@ func (f *follower) steer(ctx context.Context) error {
 	return context.Cause(ctx)
 }
 
-func (f *follower) verify(ctx context.Context, s *State) error {
-	v, err := f.compare(ctx, f.shards[0].addr, func(ctx context.Context) error {
-		_, err := f.catchUp(ctx, s.NoStream == "")
-		return err
-	})
+// verify compares both sides, and records the result. It updates s.Verified.
+func (f *follower) verify(ctx context.Context, s *State) (err error) {
+	s.Verified, err = f.compare(ctx, f.shards[0].addr, s.NoStream != "", func(ctx context.Context) error { return f.catchUp(ctx, s.NoStream == "") })
 	if err == nil {
-		_, err = f.commit(ctx, func(s *State) error { s.Verified = v; return nil })
+		_, err = f.commit(ctx, func(now *State) error { now.Verified = s.Verified; return nil })
 	}
 	return err
 }
 
-// compare compares a server of the source with the target's master.
-func (d *Driver) compare(ctx context.Context, source string, catchUp func(context.Context) error) (*Verified, error) {
+// compare compares a server of the source with the target's master. static says that no stream connects them.
+func (d *Driver) compare(ctx context.Context, source string, static bool, catchUp func(context.Context) error) (*Verified, error) {
 	target, err := d.Target.MasterAddr(ctx, d.Name)
 	if err != nil {
 		return nil, err
 	}
 	r, err := migration.Verify(ctx, endpoint(source, d.Source), endpoint(target, d.target), migration.VerifyOptions{
-		Rate: d.Rate, Settle: time.Second, TTLTolerance: time.Second, MaxListed: 1, Progress: func(_, _ int64) {}, CatchUp: catchUp})
+		Rate: d.Rate, Settle: time.Second, TTLTolerance: time.Second, MaxListed: 1, Progress: func(_, _ int64) {}, CatchUp: catchUp, Static: static})
 	if err != nil {
 		return nil, fmt.Errorf("verify: %w", err)
 	} else if r.Outage != "" {
 		return nil, fmt.Errorf("verify: %s (A is the source)", r.Outage)
 	}
 	v := &Verified{Keys: r.Keys, Different: r.Different, Unverified: r.Unverified, Unreadable: r.Unreadable, Unchecked: r.Unchecked}
+	if static {
+		v.Incomplete = r.Incomplete
+	}
 	if m := append(r.Differences, r.UnverifiedKeys...); len(m) > 0 {
 		v.Example = fmt.Sprintf("%.100s in database %d (%s; A is the source)", m[0].Key, m[0].DB, m[0].Reason)
 	}

@@ -92,6 +92,11 @@ func probe(ctx context.Context, addr string, o client.Options) error {
 	return err
 }
 
+func responds(ctx context.Context, addr string, o client.Options) bool {
+	err := probe(ctx, addr, o)
+	return err == nil || isReply(err) || isAccessError(err)
+}
+
 // isAccessError reports whether a process has responded, and the credentials or TLS options do not suit it.
 func isAccessError(err error) bool {
 	var alert *net.OpError
@@ -102,7 +107,8 @@ func isAccessError(err error) bool {
 // CheckAccess returns an error if the goal needs the source, and the source rejects this process's options. A source
 // that is down is no error: the driver waits for it. goal may be empty.
 func (d *Driver) CheckAccess(ctx context.Context, s *State, goal Goal) error {
-	if s.Reached(goal) || s.Phase == cutover.RolledBack || s.Fence == nil && (goal == Abort || goal == Finish) || s.VolatileFence && goal == Finish {
+	if s.Reached(goal) || s.Phase == cutover.RolledBack && goal != Rollback || goal == Cutover && s.Phase.OnTarget() ||
+		s.Fence == nil && (goal == Abort || goal == Finish) || s.VolatileFence && goal == Finish {
 		return nil
 	}
 	var err error
@@ -126,7 +132,7 @@ func (d *Driver) CheckAccess(ctx context.Context, s *State, goal Goal) error {
 // ignored, and that are back.
 func (d *Driver) CheckIgnored(ctx context.Context, s *State, r Request) (back []string, err error) {
 	for _, addr := range slices.Concat(r.Ignore, s.Ignore) {
-		if err := probe(ctx, addr, d.Source); err != nil && !isReply(err) && !isAccessError(err) {
+		if !responds(ctx, addr, d.Source) {
 			continue
 		}
 		if slices.Contains(r.Ignore, addr) {
@@ -179,4 +185,31 @@ func relayCertFault(c *tls.Config) string {
 		return ""
 	}
 	return fmt.Sprintf("%s--source-cert is not a server certificate from a CA in --source-cacert (%v)", prefix, err)
+}
+
+// probeReplication returns why a master cannot be followed, and why it cannot follow, or "". A command counts as
+// permitted only if the server complains about its arguments.
+func probeReplication(c *conn, f fields) (noStream, noReplicaOf string, err error) {
+	forbids := func(complaints []string, args ...any) string {
+		_, reply := c.do(args...)
+		if !isReply(reply) || hasPrefix(reply, "BUSY", "LOADING") {
+			err = cmp.Or(err, reply)
+		} else if slices.ContainsFunc(complaints, func(text string) bool { return strings.Contains(reply.Error(), text) }) {
+			return ""
+		}
+		return fmt.Sprint("it forbids ", args[0])
+	}
+	noStream = forbids([]string{"wrong number"}, "PSYNC")
+	if user, err := c.do("ACL", "WHOAMI"); err == nil { // arity is checked before permissions; otherwise the copy finds out
+		if r, err := c.do("ACL", "DRYRUN", user.Text(), "PSYNC", "?", "-1"); err == nil && r.Text() != "OK" {
+			noStream = "it forbids PSYNC"
+		}
+	}
+	if f.offset() < 0 || f["master_replid"] == "" {
+		noStream = cmp.Or(noStream, noOffset)
+	}
+	if f["vedette_version"] == "" {
+		noReplicaOf = forbids([]string{"Invalid master port", "not an integer"}, "REPLICAOF", "invalid", "invalid")
+	}
+	return noStream, noReplicaOf, err
 }

@@ -2,12 +2,10 @@ package importer
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"strings"
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/cutover"
 	"github.com/vedette-ha/vedette/internal/info"
 )
 
@@ -82,15 +80,7 @@ func (d *Driver) reviewMemory(ctx context.Context, side string, opening, closing
 	return reason, err
 }
 
-// targetFull means that the target has refused the stream for fullTimeout.
-type targetFull struct{ used, limit int64 }
-
-func (e targetFull) Error() string {
-	return fmt.Sprintf("the target cannot hold the source's data: it uses %.1f MB, and its maxmemory is %.1f MB. Raise that with "+
-		"vedette config set maxmemory, and resume with vedette migrate run", float64(e.used)/1e6, float64(e.limit)/1e6)
-}
-
-// checkFull returns a targetFull if the target still refuses a batch for lack of memory after fullTimeout.
+// checkFull returns a refusal if the target still rejects a batch for lack of memory after fullTimeout.
 func checkFull(target *conn, reply error, firstSent time.Time) error {
 	if !hasPrefix(reply, "OOM") || time.Since(firstSent) < fullTimeout {
 		return nil
@@ -99,21 +89,6 @@ func checkFull(target *conn, reply error, firstSent time.Time) error {
 	if err != nil {
 		return err
 	}
-	return targetFull{f.countedMemory(), info.Int(f["maxmemory"], 0)}
-}
-
-// stopIfFull turns a targetFull into a refusal, after withdrawing any cutover that waits for the stream.
-func (d *Driver) stopIfFull(ctx context.Context, err error) error {
-	if !errors.As(err, new(targetFull)) {
-		return err
-	}
-	switch s := *d.state.Load(); {
-	case s.Phase.Rank() > cutover.Fencing.Rank():
-		return err
-	case s.Goal == Cutover:
-		if err := (&follower{Driver: d}).refuseCutover(ctx, &s, err.Error()); err != nil {
-			return err
-		}
-	}
-	return refusal{err}
+	return refusal{fmt.Errorf("the target cannot hold the source's data: it uses %.1f MB, and its maxmemory is %.1f MB. Raise that with "+
+		"vedette config set maxmemory, and resume with vedette migrate run", float64(f.countedMemory())/1e6, float64(info.Int(f["maxmemory"], 0))/1e6)}
 }

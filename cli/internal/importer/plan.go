@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -32,6 +33,11 @@ type Plan struct {
 	// VolatileFence is set if, despite NoFence, the source can be fenced until it restarts.
 	VolatileFence bool `json:"volatile_fence,omitempty"`
 }
+
+// ChosenScan is the [Plan.NoStream] of a source that the operator wants scanned.
+const ChosenScan = "it is copied with --scan"
+
+const noOffset = "its INFO has no replication offset"
 
 // Cluster reports whether the source is a Redis Cluster.
 func (p *Plan) Cluster() bool { return len(p.Nodes) > 0 }
@@ -113,8 +119,8 @@ func (d *Driver) Survey(ctx context.Context, p Plan, readOnly bool) (*Survey, er
 // tryFenceCommands returns an error if a master forbids the commands of a volatile fence. It changes no value.
 func tryFenceCommands(_ int, sh shard) error {
 	value, err := sh.setting("min-replicas-to-write")
-	if err != nil {
-		return err
+	if err != nil || value == "" {
+		return cmp.Or(err, errors.ErrUnsupported)
 	}
 	return sh.all([]any{"CLIENT", "LIST"}, []any{"CONFIG", "SET", "min-replicas-to-write", value})
 }
@@ -142,7 +148,15 @@ func (d *Driver) surveyMaster(ctx context.Context, v *Survey, sh shard) error {
 	if err := d.surveyAbilities(ctx, v, sh.conn, sh.fields); err != nil {
 		return err
 	}
-	v.NoStream, v.NoFence = cmp.Or(before.NoStream, v.NoStream), cmp.Or(before.NoFence, v.NoFence)
+	v.NoFence = cmp.Or(before.NoFence, v.NoFence)
+	if sh.fields["used_memory_dataset"] == "" {
+		v.warn("directives", "maxmemory", "the source does not report the size of its data: check that the target can hold it")
+	}
+	if v.NoStream != "" {
+		if indexes, _ := sh.do("FT._LIST"); len(indexes.Array) > 0 { // most servers lack the command
+			v.Findings = append(v.Findings, migration.Finding{Level: migration.Blocker, Area: "indexes", Detail: "a scan does not copy search indexes: create them after the cutover"})
+		}
+	}
 	if reason, err := d.unknownSentinels(ctx, &v.Plan, sh.conn); err != nil {
 		return err
 	} else if reason != "" {
@@ -309,35 +323,19 @@ func (d *Driver) surveyAbilities(ctx context.Context, v *Survey, c *conn, f fiel
 		product, version = "valkey", f["valkey_version"]
 	}
 	v.Product = product + "-" + version[:max(strings.LastIndex(version, "."), 0)]
-	// A forbidden command is unknown or denied. Otherwise, the server complains about the arguments.
-	permitted := func(command string) (string, error) {
-		_, err := c.do(command)
-		if !isReply(err) {
-			return "", err
-		} else if !strings.Contains(err.Error(), "wrong number") {
-			return "it forbids " + command, nil
-		}
-		return "", nil
-	}
-	var err error
-	if v.NoStream, err = permitted("PSYNC"); err != nil {
+	noStream, noReplicaOf, err := probeReplication(c, f)
+	if v.NoStream = cmp.Or(v.NoStream, noStream); err != nil {
 		return err
 	}
-	if user, err := c.do("ACL", "WHOAMI"); err == nil { // arity is checked before permissions
-		if r, err := c.do("ACL", "DRYRUN", user.Text(), "PSYNC", "?", "-1"); err == nil && r.Text() != "OK" {
-			v.NoStream = "it forbids PSYNC"
-		}
-	}
-	noReplicaOf, err := permitted("REPLICAOF")
-	if err != nil {
-		return err
-	}
+	_, hidden := isFenced(c)
 	secure, err := c.setting("tls-replication")
 	switch {
 	case isReply(err):
 		v.NoFence = "it forbids CONFIG"
 	case err != nil:
 		return err
+	case hidden != nil:
+		v.NoFence = "it does not report min-replicas-to-write"
 	case f["config_file"] == "":
 		v.NoFence = "it has no configuration file, so a restart would lift the fence"
 	case !v.readOnly:

@@ -35,6 +35,9 @@ func (d *Driver) followBack(ctx context.Context, s *State) error {
 		sleep(ctx, beatInterval)
 		return err
 	}
+	if err := d.adoptMaster(ctx, s); err != nil {
+		return err
+	}
 	c, err := dial(ctx, s.Fence.Master, d.Source)
 	if err == nil {
 		err = d.claim(ctx, c)
@@ -45,12 +48,10 @@ func (d *Driver) followBack(ctx context.Context, s *State) error {
 	switch fenced, err := isFenced(c); {
 	case err != nil:
 		return err
-	case !fenced && s.Phase == cutover.Reopening:
-		return d.resumeRollback(ctx, s, c)
 	case !fenced:
 		return d.fenceAgain(ctx, s, c)
 	case s.Diverged && s.Goal == Rollback:
-		return d.refuseRollback(ctx, s, "the source lost its fence, and may have writes that the target lacks")
+		return d.reopenTarget(ctx, s, "the source lost its fence, and may have writes that the target lacks")
 	case s.Diverged || s.NoWayBack != "":
 		sleep(ctx, beatInterval)
 		return nil
@@ -63,7 +64,7 @@ func (d *Driver) followBack(ctx context.Context, s *State) error {
 	case err != nil:
 		return err
 	case reason != "" && s.Goal == Rollback:
-		return d.refuseRollback(ctx, s, reason)
+		return d.reopenTarget(ctx, s, reason)
 	case reason != "":
 		d.problem.Store(&reason)
 		ctx, cancel := context.WithTimeout(ctx, obstacleRetry)
@@ -71,6 +72,11 @@ func (d *Driver) followBack(ctx context.Context, s *State) error {
 		_ = await(ctx, pollInterval, goalChanged)
 		return nil
 	}
+	return d.feed(ctx, s, c, target)
+}
+
+// feed makes the source's master follow the target's, until the goal or a master changes.
+func (d *Driver) feed(ctx context.Context, s *State, c, target *conn) error {
 	if err := d.discardFailedSync(ctx, s, c); err != nil {
 		return err
 	}
@@ -84,15 +90,24 @@ func (d *Driver) followBack(ctx context.Context, s *State) error {
 	if s.Goal == Rollback {
 		return b.rollBack(ctx, s)
 	}
-	for {
+	for checked := time.Now(); ; {
 		if err := b.catchUp(ctx); err != nil || !sleep(ctx, 2*pollInterval) {
 			return err
+		} else if time.Since(checked) < beatInterval {
+			continue
+		} else if master, err := d.currentMaster(ctx, s); err == nil && master != s.Fence.Master { // the sentinels may be down
+			return nil
 		}
+		checked = time.Now()
 	}
 }
 
 // fenceAgain fences a server that has lost its fence after the cutover.
 func (d *Driver) fenceAgain(ctx context.Context, s *State, c *conn) error {
+	if hasForcedKey(c, s) {
+		_, err := d.commit(ctx, markForced)
+		return err
+	}
 	d.Log("The source %s has lost its fence, and may have taken writes. It is being fenced again, and will not be overwritten.", c.addr)
 	if _, err := d.commit(ctx, func(s *State) error { s.Diverged = true; return nil }); err != nil {
 		return err
@@ -135,21 +150,26 @@ func (d *Driver) attach(ctx context.Context, c *conn, restart func()) (*relay, e
 		}
 		config = &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) { return serverTLS(d.sourceTLS()), nil }}
 	}
-	own, _, _ := net.SplitHostPort(c.NetConn().LocalAddr().String())
-	host, port, err := net.SplitHostPort(cmp.Or(d.Listen, ":0"))
-	if err != nil {
-		return nil, refusal{err}
-	}
-	// Behind NAT, the source knows this process by an address that is not local.
-	l, err := net.Listen("tcp", net.JoinHostPort(own, port))
+	l, host, port, err := d.listen(c)
 	if err != nil {
 		return nil, err
 	}
-	_, port, _ = net.SplitHostPort(l.Addr().String())
-	host = cmp.Or(host, own)
 	r := &relay{Driver: d, addr: net.JoinHostPort(host, port), password: password, restart: restart}
 	go r.serve(ctx, l, config)
 	return r, c.all([]any{"REPLICAOF", host, port})
+}
+
+// listen returns a listener for the server of c, and the address at which that reaches it.
+func (d *Driver) listen(c *conn) (l net.Listener, host, port string, err error) {
+	own, _, _ := net.SplitHostPort(c.NetConn().LocalAddr().String())
+	if host, port, err = net.SplitHostPort(cmp.Or(d.Listen, ":0")); err != nil {
+		return nil, "", "", refusal{err}
+	}
+	// Behind NAT, the source knows this process by an address that is not local.
+	if l, err = net.Listen("tcp", net.JoinHostPort(own, port)); err == nil {
+		_, port, _ = net.SplitHostPort(l.Addr().String())
+	}
+	return l, cmp.Or(host, own), port, err
 }
 
 // serverTLS returns the relay's configuration, which presents the client certificate for the source, or nil.
@@ -176,6 +196,7 @@ type backlink struct {
 // catchUp waits until the source has all that the target has now.
 func (b *backlink) catchUp(ctx context.Context) error {
 	var source, want fields
+	var wait patience
 	return await(ctx, 10*time.Millisecond, func() (ok bool, err error) {
 		if b.state.Load().Goal != b.goal {
 			return false, errGoalChanged
@@ -191,22 +212,25 @@ func (b *backlink) catchUp(ctx context.Context) error {
 		switch {
 		case want["role"] != "master":
 			return false, errors.New("the target has a new master")
-		case source["role"] != "slave" || net.JoinHostPort(source["master_host"], source["master_port"]) != b.relay.addr:
+		case source.upstream() != b.relay.addr:
 			return false, errors.New("the source no longer replicates from the relay")
 		case source["master_link_status"] != "up" || source["master_replid"] != want["master_replid"]:
 			b.lag.Store(-1)
 			b.problem.Store(new(b.relay.describeWait()))
-			sleep(ctx, pollInterval)
-			return false, nil
+			if sleep(ctx, pollInterval); source["loading"] == "1" || source["master_sync_in_progress"] == "1" { // a full sync has its own timeouts
+				wait = patience{}
+			}
+			return false, wait.check(b.Driver, -1)
 		}
 		b.lag.Store(max(want.offset()-source.offset(), 0))
 		b.problem.Store(new(string))
-		return source.offset() >= want.offset(), nil
+		return source.offset() >= want.offset(), wait.check(b.Driver, source.offset())
 	})
 }
 
 // settled waits until the source has caught up, its AOF has the synced dataset, and so have its replicas.
 func (b *backlink) settled(ctx context.Context, s *State) error {
+	var wait patience
 	return await(ctx, pollInterval, func() (bool, error) {
 		if err := b.catchUp(ctx); err != nil {
 			return false, err
@@ -227,20 +251,23 @@ func (b *backlink) settled(ctx context.Context, s *State) error {
 			b.problem.Store(new(fmt.Sprintf("%d of the source's %d replicas are in sync; make the others replicas of %s, "+
 				"or pass --ignore for those that are permanently gone", online, expected, s.Fence.Master)))
 		}
+		if err == nil && len(f.replicas()) < expected { // the others are not even syncing
+			err = wait.check(b.Driver, int64(len(f.replicas())))
+		}
 		return online >= expected && f["aof_rewrite_in_progress"] == "0" && f["aof_rewrite_scheduled"] == "0", err
 	})
 }
 
 // rollBack closes the target, drains its stream, and lifts the source's fence.
 func (b *backlink) rollBack(ctx context.Context, s *State) error {
-	if s.Phase == cutover.Open && !s.SkipVerify {
+	if !s.SkipVerify {
 		if err := b.catchUp(ctx); err != nil {
 			return err
 		}
-		if v, err := b.compare(ctx, b.source.addr, b.catchUp); err != nil {
+		if v, err := b.compare(ctx, b.source.addr, false, b.catchUp); err != nil {
 			return err
 		} else if v.Failure() != "" {
-			return b.refuseRollback(ctx, s, v.Failure())
+			return b.reopenTarget(ctx, s, v.Failure())
 		}
 	}
 	if err := b.settled(ctx, s); err != nil {
@@ -250,11 +277,11 @@ func (b *backlink) rollBack(ctx context.Context, s *State) error {
 		return err
 	}
 	// A source that took writes and then restarted with its fence would be overwritten.
-	_, err := b.source.do("CONFIG", "REWRITE")
-	if hasPrefix(err, "ERR") {
-		return b.refuseRollback(ctx, s, fmt.Sprintf("the source cannot save its configuration file: %v", err))
+	err := setFence(b.source, s.Fence, true)
+	if hasPrefix(err, "ERR", "NOPERM", "EXECABORT") {
+		return b.reopenTarget(ctx, s, fmt.Sprintf("the source cannot save its configuration file, or refuses a command: %v", err))
 	}
-	if err == nil && s.Phase == cutover.Open {
+	if err = cmp.Or(err, b.confirmMaster(ctx, s)); err == nil {
 		err = b.advance(ctx, s, cutover.Closing, nil)
 	}
 	if err != nil {
@@ -268,8 +295,8 @@ func (b *backlink) rollBack(ctx context.Context, s *State) error {
 	if err := b.catchUp(ctx); err != nil {
 		return err
 	}
-	source, err := b.source.info()
-	if err != nil {
+	source, err := b.source.census()
+	if err = cmp.Or(err, b.confirmMaster(ctx, s)); err != nil {
 		return err
 	}
 	shortage, err := b.reviewMemory(ctx, "source", b.source, b.target)
@@ -283,11 +310,11 @@ func (b *backlink) rollBack(ctx context.Context, s *State) error {
 	case source["master_link_status"] != "up" || source["aof_rewrite_in_progress"] != "0":
 		return errors.New("the source has synced again")
 	case source.keys() != target.keys():
-		return b.refuseRollback(ctx, s, fmt.Sprintf("the source has %d keys, and the target has %d", source.keys(), target.keys()))
+		return b.reopenTarget(ctx, s, fmt.Sprintf("the source has %d keys, and the target has %d", source.keys(), target.keys()))
 	case shortage != "":
-		return b.refuseRollback(ctx, s, shortage)
+		return b.reopenTarget(ctx, s, shortage)
 	case source.replayErrors() != s.SourceErrors:
-		return b.refuseRollback(ctx, s, "the source could not apply a command of the target")
+		return b.reopenTarget(ctx, s, "the source could not apply a command of the target")
 	}
 	if err := b.advance(ctx, s, cutover.Reopening, nil); err != nil {
 		return err
@@ -296,7 +323,8 @@ func (b *backlink) rollBack(ctx context.Context, s *State) error {
 	if err := promote(b.source, s.Fence, false); err != nil {
 		return err
 	}
-	return b.completeRollback(ctx, s, pauseSince(paused))
+	pause := pauseSince(paused)
+	return b.advance(ctx, s, cutover.RolledBack, func(s *State) { s.PauseMS = pause })
 }
 
 // writableReplica is why a source with replica-read-only no cannot follow the target. The fence has no effect on a replica.
@@ -329,66 +357,86 @@ func (d *Driver) obstacle(ctx context.Context, s *State, source *conn, target st
 	return "", nil
 }
 
-// refuseRollback reopens the target. The source must be fenced.
-func (d *Driver) refuseRollback(ctx context.Context, s *State, reason string) error {
-	if s.Phase == cutover.Reopening { // in that phase, a source without its fence counts as rolled back
-		if err := d.advance(ctx, s, cutover.Closing, nil); err != nil {
-			return err
-		}
-	}
+// reopenTarget undoes a rollback that has not reopened the source. A reason withdraws the goal.
+func (d *Driver) reopenTarget(ctx context.Context, s *State, reason string) error {
 	if _, err := d.setMarker(ctx, ""); err != nil {
 		return err
 	}
-	return d.withdraw(ctx, s, cutover.Open, "%s. The target still takes writes", reason)
+	if s.Goal == Finish { // proxies must switch before the record is deleted
+		defer sleep(ctx, cutover.ProxyNotice)
+	}
+	return d.advance(ctx, s, cutover.Open, func(s *State) { s.Refusal = cmp.Or(reason, s.Refusal) })
 }
 
 // promote detaches the source's master from the relay, and keeps or lifts its fence.
 func promote(c *conn, f *Fence, fenced bool) error {
-	password, err := c.setting("masterauth")
+	commands, err := leaveRelay(c, "NO", "ONE")
 	if err != nil {
 		return err
-	}
-	commands := [][]any{{"REPLICAOF", "NO", "ONE"}}
-	if strings.HasPrefix(password, namePrefix) {
-		commands = append(commands, []any{"CONFIG", "SET", "masterauth", ""})
 	}
 	return setFence(c, f, fenced, commands...)
 }
 
-// resumeRollback continues after [promote], whose transaction takes effect even if it cannot save the file.
-func (d *Driver) resumeRollback(ctx context.Context, s *State, source *conn) error {
-	if _, err := source.do("CONFIG", "REWRITE"); err != nil {
-		return fmt.Errorf("the source takes writes, but a restart would fence it again: %w", err)
-	}
-	return d.completeRollback(ctx, s, 0)
-}
-
-func (d *Driver) completeRollback(ctx context.Context, s *State, pauseMS int64) error {
-	// A sentinel that still takes the master for a replica considers it down, and would fail it over.
-	for addr := range s.Fence.Sentinels {
-		err := d.visit(ctx, s, addr, d.SourceSentinel, func(c *conn) error {
-			return await(ctx, pollInterval, func() (bool, error) {
-				m, err := c.do("SENTINEL", "MASTER", s.MasterName)
-				if err == nil && strings.Contains(field(m, "flags"), "disconnected") {
-					err = fmt.Errorf("the source's sentinel %s is not connected to its master", addr)
-				}
-				return field(m, "role-reported") == "master" && !strings.Contains(field(m, "flags"), "s_down"), err
-			})
-		})
-		if err != nil {
+// resumeReopening finds out whether [promote] has taken effect, which it does even if it cannot save the file.
+func (d *Driver) resumeReopening(ctx context.Context, s *State) error {
+	next, o := cutover.Closing, d.Source
+	o.Name += "-resumed" // so that the claim also ends this driver's own attempt
+	err := d.visit(ctx, s, s.Fence.Master, o, func(c *conn) error {
+		unclaimed := d.claim(ctx, c)
+		now, unknown := c.census()
+		fenced, err := isFenced(c)
+		restarted := unknown == nil && !strings.HasPrefix(s.SourceErrors, now["run_id"])
+		switch {
+		case fenced, err != nil && now.upstream() != "" && !s.Fence.has(now.upstream()):
+			return unclaimed
+		case err != nil:
 			return err
+		case now["loading"] == "1":
+			return fmt.Errorf("%s is loading its data", c.addr)
+		case restarted:
+			target, _, err := d.dialTarget(ctx)
+			if err != nil {
+				return err
+			} else if copied, err := target.info(); err != nil {
+				return err
+			} else if s.Fence.lostData(now, copied) {
+				return d.fenceAgain(ctx, s, c)
+			}
 		}
-	}
-	if err := d.changeOthers(ctx, s, []string{s.Fence.Master}, false); err != nil {
+		next = cutover.RolledBack
+		return nil
+	})
+	if err != nil {
 		return err
 	}
-	return d.advance(ctx, s, cutover.RolledBack, func(s *State) { s.Goal, s.PauseMS = "", pauseMS })
+	return d.advance(ctx, s, next, func(s *State) { s.PauseMS = 0 })
+}
+
+// completeRollback lifts the rest of the fence, and confirms that the source has a writable master.
+func (d *Driver) completeRollback(ctx context.Context, s *State) error {
+	var unclosed error
+	if s.Forced {
+		_, unclosed = d.setMarker(ctx, s.ID+" closed")
+	}
+	open, left := d.reopenServers(ctx, s, d.claimIfAllowed)
+	if _, err := d.commit(ctx, func(s *State) error { s.SourceClosed = !open; return nil }); err != nil {
+		return err
+	} else if err := cmp.Or(unclosed, left, d.reopenSentinels(ctx, s, d.claimIfAllowed)); err != nil || !open {
+		return cmp.Or(err, errNoMaster)
+	}
+	if s.Forced {
+		_ = d.eachServer(ctx, s, nil, func(c *conn) error { return c.all([]any{"DEL", s.forcedKey()}) }) // only one master accepts it
+	}
+	return d.advance(ctx, s, s.Phase, func(s *State) { s.Goal = "" })
 }
 
 // detachSource leaves the source as a fenced master with the data that it has.
 func (d *Driver) detachSource(ctx context.Context, s *State) error {
 	return d.visit(ctx, s, s.Fence.Master, d.Source, func(c *conn) error {
 		if err := d.claim(ctx, c); err != nil {
+			return err
+		}
+		if now, err := c.info(); err != nil || s.Fence.has(now.upstream()) { // it has been failed over
 			return err
 		}
 		return promote(c, s.Fence, true)

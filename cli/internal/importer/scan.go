@@ -1,18 +1,19 @@
 package importer
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
 	"strconv"
-	"strings"
 	"time"
 
+	"github.com/vedette-ha/vedette/cli/internal/migration"
 	"github.com/vedette-ha/vedette/internal/encoding/rdb"
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
-// scanInto writes a source that forbids PSYNC as an upload: an empty RDB file, followed by a RESTORE for each key.
+// scanInto writes the source, without PSYNC, as an upload: an empty RDB file, followed by a RESTORE for each key.
 func scanInto(w io.Writer, all shards) error {
 	file := rdb.NewWriter(w, rdb.Options{})
 	file.Header()
@@ -23,7 +24,7 @@ func scanInto(w io.Writer, all shards) error {
 		if _, err := w.Write(resp.AppendCommandString(nil, "FUNCTION", "RESTORE", v.Text(), "FLUSH")); err != nil {
 			return err
 		}
-	} else if !isReply(err) { // there are no functions before Redis 7
+	} else if !isReply(err) { // the comparison finds out whether there are any
 		return err
 	}
 	for _, sh := range all {
@@ -35,19 +36,26 @@ func scanInto(w io.Writer, all shards) error {
 }
 
 func scanServer(w io.Writer, c *conn) error {
-	f, err := c.info()
-	for name := range f {
-		if db, notDB := strconv.Atoi(strings.TrimPrefix(name, "db")); notDB == nil && err == nil {
+	counts, err := migration.Census(c.do)
+	if err != nil {
+		return err
+	}
+	for db := range counts {
+		if db == 0 { // some services have no SELECT
 			err = scanDatabase(w, c, db)
+		} else if err = c.all([]any{"SELECT", db}); err == nil {
+			err = cmp.Or(scanDatabase(w, c, db), c.all([]any{"SELECT", 0}))
+		}
+		if migration.Unsupported(err) {
+			return refusal{err}
+		} else if err != nil {
+			return err
 		}
 	}
-	return err
+	return nil
 }
 
 func scanDatabase(w io.Writer, c *conn, db int) error {
-	if _, err := c.do("SELECT", db); err != nil {
-		return err
-	}
 	for cursor := "0"; ; {
 		v, err := c.do("SCAN", cursor, "COUNT", 200)
 		if err == nil && len(v.Array) != 2 {

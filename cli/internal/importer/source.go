@@ -1,7 +1,6 @@
 package importer
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -10,9 +9,9 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 
+	"github.com/vedette-ha/vedette/cli/internal/migration"
 	"github.com/vedette-ha/vedette/internal/admin"
 	"github.com/vedette-ha/vedette/internal/client"
 	"github.com/vedette-ha/vedette/internal/desired"
@@ -28,13 +27,15 @@ const (
 	slowVisit = time.Second
 	// unreachable is a number of replicas or sentinels that no deployment has.
 	unreachable = "1000000"
+	// fenceLag is the min-replicas-max-lag of the fence, which 0 would disable.
+	fenceLag = "10"
 )
 
 // conn is a connection that never reconnects, so all its replies come from one process.
 type conn struct {
 	*client.Conn
-	addr string
-	stop func() bool
+	addr, name string
+	stop       func() bool
 }
 
 // dial returns a connection that closes when ctx is done.
@@ -45,7 +46,7 @@ func dial(ctx context.Context, addr string, o client.Options) (*conn, error) {
 	if err != nil {
 		return nil, fmt.Errorf("connect to %s: %w", addr, err)
 	}
-	return &conn{c, addr, context.AfterFunc(ctx, func() { c.Close() })}, nil
+	return &conn{c, addr, o.Name, context.AfterFunc(ctx, func() { c.Close() })}, nil
 }
 
 func (c *conn) close() { c.stop(); c.Close() }
@@ -84,8 +85,24 @@ func (c *conn) info() (fields, error) {
 	return info.Map(v.Text()), err
 }
 
-func (f fields) offset() int64 { return info.Int(f["master_repl_offset"], 0) }
+// census is [conn.info] with the Keyspace section, even if the server omits it.
+func (c *conn) census() (fields, error) {
+	v, err := c.do("INFO")
+	f := fields(info.Map(v.Text()))
+	if err != nil || migration.HasKeyspace(v.Text()) {
+		return f, err
+	}
+	counts, err := migration.Census(c.do)
+	for db, n := range counts {
+		f["db"+strconv.Itoa(db)] = fmt.Sprint("keys=", n)
+	}
+	return f, err
+}
 
+// offset returns the replication offset, or -1 if the server omits it.
+func (f fields) offset() int64 { return info.Int(f["master_repl_offset"], -1) }
+
+// keys needs the fields of [conn.census], or of the target.
 func (f fields) keys() (n int64) {
 	for name, value := range f {
 		if strings.HasPrefix(name, "db") {
@@ -167,8 +184,10 @@ func (d *Driver) dialMaster(ctx context.Context, addr string) (*conn, fields, er
 	if err != nil {
 		return nil, nil, err
 	}
-	f, err := c.info()
-	if err == nil && (f["role"] != "master" || f["loading"] == "1") {
+	f, err := c.census()
+	if err == nil && f["role"] == "" {
+		err = refusef("the INFO of %s has no role, so it may be a replica", addr)
+	} else if err == nil && (f["role"] != "master" || f["loading"] == "1") {
 		err = fmt.Errorf("the source %s is a replica, or is loading its data", addr)
 	}
 	if err != nil {
@@ -184,6 +203,10 @@ type Fence struct {
 	Servers   map[string][2]string `json:"servers"`            // min-replicas-to-write and min-replicas-max-lag
 	Sentinels map[string]string    `json:"sentinels"`          // quorum
 	Volatile  bool                 `json:"volatile,omitempty"` // the servers do not save it
+	Shards    int                  `json:"shards,omitempty"`
+	Former    []string             `json:"former_masters,omitempty"` // replaced since the cutover
+	// TargetServers lets a forced rollback close the target without its sentinels.
+	TargetServers []string `json:"target_servers,omitempty"`
 }
 
 // surveyFence reads the settings that the fence will change. It keeps those that s.Fence already has.
@@ -195,14 +218,14 @@ func (d *Driver) surveyFence(ctx context.Context, s *State, masters shards) (*Fe
 	if !s.Cluster() {
 		servers = append(masters.addrs(), slices.Collect(maps.Keys(masters[0].fields.replicas()))...)
 	}
-	fence := &Fence{Master: masters[0].addr, Servers: map[string][2]string{}, Sentinels: map[string]string{}, Volatile: s.VolatileFence}
+	fence := &Fence{Master: masters[0].addr, Servers: map[string][2]string{}, Sentinels: map[string]string{}, Volatile: s.VolatileFence, Shards: len(masters)}
 	if s.Fence != nil {
-		fence.Servers, fence.Sentinels = s.Fence.Servers, s.Fence.Sentinels
+		fence.Servers, fence.Sentinels = maps.Clone(s.Fence.Servers), maps.Clone(s.Fence.Sentinels)
 	}
 	sentinels := slices.Clone(s.Sentinels)
 	for i := 0; i < len(sentinels); i++ {
 		err := d.visit(ctx, s, sentinels[i], d.SourceSentinel, func(c *conn) error {
-			m, err := c.do("SENTINEL", "MASTER", s.MasterName)
+			m, err := c.monitored(s.MasterName)
 			if err == nil && s.VedetteSentinels {
 				err = checkUnmanaged(c, s.MasterName)
 			}
@@ -284,53 +307,38 @@ func (d *Driver) visit(ctx context.Context, s *State, addr string, o client.Opti
 // eachServer calls f for the fenced servers, apart from the given ones. A server that fails does not stop it.
 func (d *Driver) eachServer(ctx context.Context, s *State, except []string, f func(*conn) error) error {
 	addrs := slices.DeleteFunc(slices.Sorted(maps.Keys(s.Fence.Servers)), func(addr string) bool { return slices.Contains(except, addr) })
-	errs := make([]error, len(addrs))
-	var running sync.WaitGroup
-	for i, addr := range addrs {
-		running.Go(func() { errs[i] = d.visit(ctx, s, addr, d.Source, f) })
-	}
-	running.Wait()
-	return cmp.Or(errs...)
+	return concurrently(addrs, func(addr string) error { return d.visit(ctx, s, addr, d.Source, f) })
 }
 
-// changeOthers applies or lifts the fence on all sentinels and on all servers but the given masters.
-func (d *Driver) changeOthers(ctx context.Context, s *State, masters []string, on bool) error {
+// eachSentinel is like [Driver.eachServer].
+func (d *Driver) eachSentinel(ctx context.Context, s *State, f func(*conn) error) error {
+	return concurrently(slices.Sorted(maps.Keys(s.Fence.Sentinels)), func(addr string) error { return d.visit(ctx, s, addr, d.SourceSentinel, f) })
+}
+
+// fenceOthers fences all sentinels, and all servers but the given masters.
+func (d *Driver) fenceOthers(ctx context.Context, s *State, masters []string) error {
 	err := d.eachServer(ctx, s, masters, func(c *conn) error {
 		if err := d.claim(ctx, c); err != nil {
 			return err
 		}
-		return setFence(c, s.Fence, on)
+		return setFence(c, s.Fence, true)
 	})
 	if err != nil {
 		return err
 	}
-	return d.changeSentinels(ctx, s, on)
-}
-
-// changeSentinels applies or lifts the fence on all sentinels.
-func (d *Driver) changeSentinels(ctx context.Context, s *State, on bool) error {
-	for addr, quorum := range s.Fence.Sentinels {
-		if on {
-			quorum = unreachable
-		}
-		err := d.visit(ctx, s, addr, d.SourceSentinel, func(c *conn) error {
-			if err := d.claim(ctx, c); err != nil {
-				return err
-			}
-			if _, err := c.do("SENTINEL", "SET", s.MasterName, "quorum", quorum); err != nil || !on {
-				return err
-			}
-			m, err := c.do("SENTINEL", "MASTER", s.MasterName)
-			if err == nil && (addrOf(m) != s.Fence.Master || strings.Contains(field(m, "flags"), "failover_in_progress")) {
-				err = fmt.Errorf("the source's sentinel %s is failing over, or names another master", addr)
-			}
-			return err
-		})
-		if err != nil {
+	return d.eachSentinel(ctx, s, func(c *conn) error {
+		if err := d.claim(ctx, c); err != nil {
 			return err
 		}
-	}
-	return nil
+		if _, err := c.do("SENTINEL", "SET", s.MasterName, "quorum", unreachable); err != nil {
+			return err
+		}
+		m, err := c.monitored(s.MasterName)
+		if err == nil && (addrOf(m) != s.Fence.Master || strings.Contains(field(m, "flags"), "failover_in_progress")) {
+			err = fmt.Errorf("the source's sentinel %s is failing over, or names another master", c.addr)
+		}
+		return err
+	})
 }
 
 // setFence applies or lifts a server's fence after the given commands, and saves its configuration file. It is one
@@ -338,7 +346,7 @@ func (d *Driver) changeSentinels(ctx context.Context, s *State, on bool) error {
 func setFence(c *conn, f *Fence, on bool, first ...[]any) error {
 	settings := f.Servers[c.addr]
 	if on {
-		settings = [2]string{unreachable, "10"} // a lag of 0 would disable it
+		settings = [2]string{unreachable, fenceLag}
 	}
 	commands := slices.Concat(first, [][]any{{"CONFIG", "SET", "min-replicas-max-lag", settings[1]},
 		{"CONFIG", "SET", "min-replicas-to-write", settings[0]}})
@@ -356,5 +364,8 @@ func setFence(c *conn, f *Fence, on bool, first ...[]any) error {
 
 func isFenced(c *conn) (bool, error) {
 	value, err := c.setting("min-replicas-to-write")
+	if err == nil && value == "" {
+		err = fmt.Errorf("%s does not report min-replicas-to-write", c.addr)
+	}
 	return value == unreachable, err
 }

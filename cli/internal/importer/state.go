@@ -2,7 +2,8 @@
 // migrate run` and the commands that steer it.
 //
 // The record in the sentinels' Raft log has a phase and a goal. Commands set the goal, and one process, the
-// driver, executes the step of the current phase until the goal is reached. Every step can be repeated.
+// driver, executes the step of the current phase until the goal is reached. Every step can be repeated. Package cutover
+// has the transition table.
 //
 // Invariants:
 //
@@ -10,12 +11,15 @@
 //     Raft log has recorded that.
 //   - A side is overwritten only while it is closed.
 //   - A replaced driver changes nothing: see [Driver.claim].
+//   - Neither side is closed for long while the other is: see deadline.go. Undoing needs less than doing: see fence.go.
+//   - The exceptions to the first invariant are a source that cannot be fenced (evidence.go) and a forced rollback (force.go).
 //
 // Reading order: state.go, plan.go, users.go, guards.go, driver.go, follow.go, copy.go and stream.go (source to target),
-// cluster.go and merge.go (several shards), source.go and cutover.go, relay.go and rollback.go (target to source).
+// cluster.go and merge.go (several shards), source.go and cutover.go, relay.go, roles.go and rollback.go (target to source).
 package importer
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/json"
@@ -30,15 +34,10 @@ import (
 )
 
 // Goal is what an operator has asked for.
-type Goal string
+type Goal = cutover.Goal
 
-// The goals. Without one, the driver keeps the closed side up to date.
-const (
-	Cutover  Goal = "cutover"
-	Rollback Goal = "rollback"
-	Abort    Goal = "abort"
-	Finish   Goal = "finish"
-)
+// The goals.
+const Cutover, Rollback, Abort, Finish = cutover.Cutover, cutover.Rollback, cutover.Abort, cutover.Finish
 
 // State is the record of a migration.
 type State struct {
@@ -59,7 +58,7 @@ type State struct {
 	Driver  string    `json:"driver,omitempty"` // empty if the last one has exited
 	Beat    time.Time `json:"driver_seen,omitzero"`
 	Problem string    `json:"problem,omitempty"` // why the current step is being retried
-	Refusal string    `json:"refusal,omitempty"` // why the last goal was withdrawn
+	Refusal string    `json:"refusal,omitempty"` // why the last goal was given up
 	Progress
 	Verified *Verified `json:"verified,omitempty"` // of the current copy
 	Fence    *Fence    `json:"fence,omitempty"`
@@ -69,6 +68,13 @@ type State struct {
 	PauseMS  int64 `json:"pause_ms,omitempty"` // of the last cutover or rollback
 	// SourceErrors is the source's [fields.replayErrors] before its last full sync from the target.
 	SourceErrors string `json:"source_errors,omitempty"`
+	// Requests counts the calls of [State.Ask].
+	Requests int `json:"requests,omitempty"`
+	// Due and SourceClosed are described in [cutover.Status].
+	Due          time.Time `json:"due,omitzero"`
+	SourceClosed bool      `json:"source_closed,omitempty"`
+	Forced       bool      `json:"forced,omitempty"` // the rollback did not wait for the target
+	Warnings     []string  `json:"warnings,omitempty"`
 
 	version string
 }
@@ -81,6 +87,7 @@ type Request struct {
 	NoRollback      bool     `json:"no_rollback,omitempty"`
 	WritesStopped   bool     `json:"writes_stopped,omitempty"`
 	OverwriteSource bool     `json:"overwrite_source,omitempty"`
+	DeadlineMS      int64    `json:"deadline_ms,omitempty"` // replaces those of the table
 }
 
 // Progress is what the driver last reported.
@@ -97,22 +104,41 @@ type Verified struct {
 	Unreadable int64    `json:"unreadable,omitempty"` // the unverified keys that a side refused to read
 	Example    string   `json:"example,omitempty"`
 	Unchecked  []string `json:"unchecked,omitempty"`
+	Incomplete string   `json:"incomplete,omitempty"` // what a scan may have missed, and could not be compared
 }
 
 // Failure returns why the result forbids a cutover or rollback, or "". Keys that never stopped changing do not: they
-// are normal while clients write. Nor do keys whose type has no canonical form to compare.
+// are normal while a stream carries the writes. Nor do keys whose type has no canonical form to compare.
 func (v *Verified) Failure() string {
 	switch {
 	case v.Different > 0:
 		return fmt.Sprintf("%d keys differ, such as %s", v.Different, v.Example)
 	case v.Unreadable > 0:
 		return fmt.Sprintf("%d keys cannot be read to compare them: allow all read commands on all keys, or pass --skip-verify", v.Unreadable)
+	case v.Incomplete != "":
+		return "the comparison is incomplete (" + v.Incomplete + "): fix that, or pass --skip-verify"
 	}
 	return ""
 }
 
 // HasDriver reports whether a process is driving the migration.
-func (s *State) HasDriver() bool { return s.Driver != "" && time.Since(s.Beat) <= DriverTimeout }
+func (s *State) HasDriver() bool { return s.Status().HasDriver(time.Now()) }
+
+// Status returns what the sentinels read of s.
+func (s *State) Status() *cutover.Status {
+	return &cutover.Status{Phase: s.Phase, Source: s.Source, SourceOptions: s.SourceOptions, Driver: s.Driver, Beat: s.Beat, Due: s.Due, SourceClosed: s.SourceClosed}
+}
+
+func (s *State) deadline() time.Duration {
+	return cmp.Or(time.Duration(s.DeadlineMS)*time.Millisecond, s.Phase.Rule().Deadline)
+}
+
+// withdrawRefused withdraws a cutover or rollback that was given up, once it is undone. Other goals stay in effect.
+func (s *State) withdrawRefused() {
+	if s.Refusal != "" && (s.Goal == Cutover && !s.Phase.Pauses() || s.Goal == Rollback && s.Phase == cutover.Open) {
+		s.Goal, s.SkipVerify = "", false
+	}
+}
 
 // Ready reports whether the target is complete and verified.
 func (s *State) Ready() bool {
@@ -129,12 +155,6 @@ func (s *State) Reached(g Goal) bool {
 
 // Ask sets a goal, or returns why it is not possible now.
 func (s *State) Ask(r Request) error {
-	phases := map[Goal][]cutover.Phase{
-		Cutover:  {cutover.Following, cutover.Fencing, cutover.Opening},
-		Abort:    {cutover.Starting, cutover.Copying, cutover.Following, cutover.Fencing},
-		Rollback: {cutover.Open, cutover.Closing, cutover.Reopening},
-		Finish:   {cutover.Open, cutover.RolledBack},
-	}
 	advice := map[Goal]string{
 		Cutover:  "a cutover needs a complete copy that has not been rolled back; vedette migrate status shows what a copy waits for",
 		Abort:    "the target has been opened; use rollback or finish, or cutover to cancel a rollback",
@@ -144,12 +164,11 @@ func (s *State) Ask(r Request) error {
 	switch {
 	case s.Reached(r.Goal):
 		return nil
-	case s.Goal == r.Goal && s.Phase == cutover.Open, r.Goal == Cutover && s.Goal == Cutover && s.Phase == cutover.Copying:
-	case r.Goal == Cutover && s.Goal != Finish && s.Phase.OnTarget(): // cancels a rollback that has not reopened the source
+	case s.Goal == r.Goal:
 	case r.Goal == Finish && s.Phase == cutover.Reopening && slices.Contains(r.Ignore, s.Fence.Master):
-	case !slices.Contains(phases[r.Goal], s.Phase):
+	case !slices.Contains(s.Phase.Rule().Goals, r.Goal):
 		return fmt.Errorf("cannot %s in the phase %s: %s", r.Goal, s.Phase, advice[r.Goal])
-	case s.Goal != r.Goal && (s.Goal == Abort || s.Goal == Finish):
+	case s.Goal == Abort || s.Goal == Finish || s.Goal == Rollback && s.Phase == cutover.RolledBack && s.Refusal == "":
 		return fmt.Errorf("vedette migrate %s is in progress: run it again", s.Goal)
 	}
 	switch fresh := r.Goal == Cutover && s.Phase == cutover.Following; {
@@ -157,8 +176,8 @@ func (s *State) Ask(r Request) error {
 		return fmt.Errorf("the source cannot be fenced durably: %s. Stop all its writers permanently, and pass --writes-stopped", s.NoFence)
 	case fresh && s.NoWayBack != "" && !r.NoRollback:
 		return fmt.Errorf("a rollback will be impossible: %s. Pass --no-rollback to accept that", s.NoWayBack)
-	case r.Goal == Rollback && s.NoWayBack != "":
-		return fmt.Errorf("a rollback is impossible: %s", s.NoWayBack)
+	case r.Goal == Rollback && s.NoWayBack != "" && !s.Forced:
+		return fmt.Errorf("a rollback is impossible: %s. With --force, a fenced source is reopened without the target's writes", s.NoWayBack)
 	case r.Goal == Rollback && s.Diverged && !r.OverwriteSource:
 		return errors.New("the source lost its fence, and may have writes that the target lacks. Pass --overwrite-source to discard them")
 	}
@@ -169,7 +188,10 @@ func (s *State) Ask(r Request) error {
 	}
 	if r.Goal != s.Goal {
 		s.UserWarnings = nil
+	} else if s.Phase.Pauses() { // the way out must not need options
+		r.NoRollback, r.WritesStopped = r.NoRollback || s.NoRollback, r.WritesStopped || s.WritesStopped
 	}
+	s.Requests++
 	s.Request, s.Refusal, s.Diverged = r, "", s.Diverged && !r.OverwriteSource
 	return nil
 }
@@ -210,6 +232,16 @@ func (st Store) Load(ctx context.Context) (*State, error) {
 	return s, nil
 }
 
+// loadOrAbsent is [Store.Load], but returns nil only if the Raft log confirms it. A sentinel that has just restarted
+// knows no record yet.
+func (st Store) loadOrAbsent(ctx context.Context) (*State, error) {
+	s, err := st.Load(ctx)
+	if err == nil && s == nil {
+		_, err = st.do(ctx, "DELETE", "") // conflicts with any record
+	}
+	return s, err
+}
+
 // Save replaces the state from which s was loaded. For a new s, there must be none.
 func (st Store) Save(ctx context.Context, s *State) error {
 	detail, err := json.Marshal(s)
@@ -235,10 +267,21 @@ func (st Store) Begin(ctx context.Context, s *State) error {
 	return await(ctx, 5*time.Millisecond, func() (bool, error) { now, _ := st.Load(ctx); return now != nil, nil })
 }
 
+// DiscardVerification makes the driver compare both sides again, if the target is following.
+func (st Store) DiscardVerification(ctx context.Context) error {
+	_, err := st.Update(ctx, func(s *State) error {
+		if s.Phase == cutover.Following && s.Goal == "" {
+			s.Verified, s.SkipVerify = nil, false
+		}
+		return nil
+	})
+	return err
+}
+
 // Update applies change to the current state and commits it. An error from change prevents that.
 func (st Store) Update(ctx context.Context, change func(*State) error) (*State, error) {
 	for {
-		s, err := st.Load(ctx)
+		s, err := st.loadOrAbsent(ctx)
 		if err == nil && s == nil {
 			err = ErrNoMigration
 		}
@@ -260,6 +303,11 @@ type refusal struct{ error }
 func refusef(format string, args ...any) error { return refusal{fmt.Errorf(format, args...)} }
 
 func isRefusal(err error) bool { return errors.As(err, new(refusal)) }
+
+// isFatal reports whether err ends the process, because only the operator can fix it.
+func isFatal(err error) bool {
+	return isRefusal(err) || hasPrefix(err, "NOPERM", "NOAUTH", "WRONGPASS")
+}
 
 func isReply(err error) bool { return errors.As(err, new(*resp.Error)) }
 

@@ -42,6 +42,13 @@ var errKeyLimit = errors.New("key limit reached")
 func (c *checker) checkKeys(ctx context.Context) error {
 	seen, limit := keyStats{map[string]tally{}, map[string]tally{}}, &limiter{perSecond: c.Rate}
 	defer c.reportKeyFindings(seen)
+	if !c.listsKeys {
+		if err := c.takeCensus(ctx); isReply(err) {
+			c.add(Unchecked, "keys", "", "%v", err)
+		} else if err != nil {
+			return err
+		}
+	}
 	var total int64
 	for _, db := range c.databases() {
 		total += db.keys

@@ -2,12 +2,10 @@ package migration
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"iter"
 	"net"
 	"slices"
-	"strings"
 
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/internal/slot"
@@ -126,12 +124,6 @@ func (d *dataset) read(ctx context.Context, db int, keys []string, values bool, 
 	return results, nil
 }
 
-// lacksDatabase reports whether SELECT failed because there is no such database.
-func lacksDatabase(err error) bool {
-	var reply *resp.Error
-	return errors.As(err, &reply) && (strings.Contains(reply.Error(), "out of range") || strings.Contains(reply.Error(), "cluster mode"))
-}
-
 // freeRounds is the number of round trips needed to read a small key. The rate limiter counts each
 // additional round trip as one more key.
 const freeRounds = 2
@@ -146,7 +138,7 @@ func (s *server) runReaders(ctx context.Context, jobs []func(*keyReader), limit 
 	}
 	base := keyReader{
 		absoluteTTL: compareVersions(s.info["redis_version"], "7.0") >= 0,
-		fieldTTLs:   slices.ContainsFunc(s.databases(), func(db database) bool { return db.fieldTTLs > 0 }),
+		fieldTTLs:   s.mayHaveFieldTTLs || slices.ContainsFunc(s.databases(), func(db database) bool { return db.fieldTTLs > 0 }),
 	}
 	var active []*reader
 	for _, job := range jobs {

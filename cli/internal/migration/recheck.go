@@ -190,6 +190,8 @@ func (v *verifier) decide(db int, key string, began time.Time, lagging, last boo
 	}
 	count, list := &v.result.Unverified, &v.result.UnverifiedKeys
 	switch {
+	case v.Static && len(s.states[0]) > 1 && a.failure+b.failure == "" && (last || settled || len(s.states[0]) > burst):
+		reason, count, list = "a client is still writing it", &v.result.Different, &v.result.Differences
 	case !last && (!settled || lagging):
 		return
 	case a.failure != "" || b.failure != "":

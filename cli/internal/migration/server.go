@@ -32,6 +32,10 @@ type server struct {
 	conn *client.Conn
 	db   int               // the selected database
 	info map[string]string // as of the last refresh
+
+	listsKeys        bool          // INFO has the Keyspace section
+	census           map[int]int64 // see [server.takeCensus]
+	mayHaveFieldTTLs bool          // although INFO counts none
 }
 
 func connect(ctx context.Context, e Endpoint) (*server, error) {
@@ -52,6 +56,7 @@ func connect(ctx context.Context, e Endpoint) (*server, error) {
 // refresh reads INFO.
 func (s *server) refresh(ctx context.Context) error {
 	v, err := s.do(ctx, "INFO")
+	s.listsKeys = HasKeyspace(v.Text())
 	if s.info = info.Map(v.Text()); err == nil && s.info["loading"] == "1" {
 		return fmt.Errorf("%s is loading its data", s.Addr)
 	}
@@ -108,7 +113,13 @@ func (s *server) selectDB(ctx context.Context, db int) error {
 	return err
 }
 
-func (s *server) mode() string { return cmp.Or(s.info["redis_mode"], s.info["server_mode"]) }
+func (s *server) mode() string {
+	mode := cmp.Or(s.info["redis_mode"], s.info["server_mode"])
+	if mode == "" && s.info["cluster_enabled"] == "1" {
+		return "cluster"
+	}
+	return mode
+}
 
 // product returns the server's name and version.
 func (s *server) product() (name, version string) {
@@ -133,6 +144,11 @@ func (s *server) databases() (all []database) {
 		if index, err := strconv.Atoi(digits); ok && err == nil {
 			p := info.Pairs(s.info[name])
 			all = append(all, database{index, info.Int(p["keys"], 0), info.Int(cmp.Or(p["subexpiry"], p["keys_with_volatile_items"]), 0)})
+		}
+	}
+	for _, index := range slices.Sorted(maps.Keys(s.census)) {
+		if s.info["db"+strconv.Itoa(index)] == "" {
+			all = append(all, database{index: index, keys: s.census[index]})
 		}
 	}
 	return all

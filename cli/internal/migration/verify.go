@@ -2,13 +2,11 @@ package migration
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
-
-	"github.com/vedette-ha/vedette/internal/resp"
 )
 
 // VerifyOptions are the options of [Verify].
@@ -20,6 +18,8 @@ type VerifyOptions struct {
 	Progress     Progress
 	// CatchUp, if set, waits until B has all that A has now. It is for a B that is not A's replica.
 	CatchUp func(context.Context) error
+	// Static says that nothing updates B, so a key that changes in A is a difference and not lag.
+	Static bool
 }
 
 // Mismatch is a key, or a function library, that was not found equal.
@@ -37,6 +37,7 @@ type Comparison struct {
 	Unverified     int64      `json:"unverified"`
 	Unreadable     int64      `json:"-"` // the unverified keys that a side refused to read
 	Outage         string     `json:"-"` // one such refusal that is temporary, if there was any
+	Incomplete     string     `json:"-"` // an element of Unchecked that may hide a difference
 	Differences    []Mismatch `json:"differences"`
 	UnverifiedKeys []Mismatch `json:"unverified_keys"`
 	Unchecked      []string   `json:"unchecked"`
@@ -72,7 +73,8 @@ func Verify(ctx context.Context, a, b Endpoint, o VerifyOptions) (*Comparison, e
 		}
 	}
 	if v.slotsMoved {
-		v.result.Unchecked = append(v.result.Unchecked, "slots changed their master during the scan, so keys may have been missed")
+		v.result.Incomplete = "slots changed their master during the scan, so keys may have been missed"
+		v.result.Unchecked = append(v.result.Unchecked, v.result.Incomplete)
 	}
 	return &v.result, nil
 }
@@ -81,7 +83,7 @@ func Verify(ctx context.Context, a, b Endpoint, o VerifyOptions) (*Comparison, e
 // are in the same cluster.
 func (v *verifier) chooseScope(ctx context.Context) error {
 	a, b := v.sides[0].seed, v.sides[1].seed
-	if id := a.info["run_id"]; id != "" && id == b.info["run_id"] {
+	if sameServer(a, b) {
 		return fmt.Errorf("%s and %s are the same server", a.Addr, b.Addr)
 	}
 	var names [2]string
@@ -93,7 +95,7 @@ func (v *verifier) chooseScope(ctx context.Context) error {
 			names[i] = "the cluster of " + names[i]
 		}
 	}
-	if v.sides[0].servers[0].info["run_id"] == v.sides[1].servers[0].info["run_id"] && a.mode() == "cluster" {
+	if sameServer(v.sides[0].servers[0], v.sides[1].servers[0]) && a.mode() == "cluster" {
 		if a.info["master_replid"] != b.info["master_replid"] {
 			return fmt.Errorf("%s and %s belong to one cluster, but neither has replicated the other", a.Addr, b.Addr)
 		}
@@ -103,6 +105,12 @@ func (v *verifier) chooseScope(ctx context.Context) error {
 	}
 	v.result.Scope = names[0] + " and " + names[1]
 	return nil
+}
+
+// sameServer reports whether two connections lead to one process. Managed services may omit the run ID, or report 0.
+func sameServer(a, b *server) bool {
+	id := a.info["run_id"]
+	return a.Addr == b.Addr || strings.Trim(id, "0") != "" && id == b.info["run_id"]
 }
 
 // refresh reads the slots and INFO again.
@@ -127,6 +135,9 @@ func (v *verifier) refresh(ctx context.Context) error {
 // scanSides compares each key of A with B, and then looks for keys that only B has.
 func (v *verifier) scanSides(ctx context.Context) error {
 	for _, s := range slices.Concat(v.sides[0].servers, v.sides[1].servers) {
+		if err := s.takeCensus(ctx); err != nil {
+			return err
+		}
 		for _, db := range s.databases() {
 			v.total += db.keys
 		}
@@ -134,13 +145,28 @@ func (v *verifier) scanSides(ctx context.Context) error {
 	for side, d := range v.sides {
 		for _, s := range d.servers {
 			for _, db := range s.databases() {
-				if err := s.scan(ctx, db.index, v.limit, func(keys []string) error { return v.compare(ctx, side, db.index, keys) }); err != nil {
+				if err := v.scanDatabase(ctx, side, s, db.index); err != nil {
 					return err
 				}
 			}
 		}
 	}
 	return nil
+}
+
+// scanDatabase compares the keys that SCAN returns, and those of a sample that it omits.
+func (v *verifier) scanDatabase(ctx context.Context, side int, s *server, db int) error {
+	unseen, err := s.sample(ctx, db)
+	if err == nil {
+		err = s.scan(ctx, db, v.limit, func(keys []string) error {
+			unseen = slices.DeleteFunc(unseen, func(key string) bool { return slices.Contains(keys, key) })
+			return v.compare(ctx, side, db, keys)
+		})
+	}
+	if err != nil || len(unseen) == 0 {
+		return err
+	}
+	return v.compare(ctx, side, db, unseen)
 }
 
 // maxSuspects limits how many mismatched keys are queued for a recheck.
@@ -160,7 +186,7 @@ func (v *verifier) compare(ctx context.Context, side, db int, keys []string) err
 		}
 	}
 	for i, key := range keys {
-		if side == 1 && inA[i].kind != missing && inA[i].kind != "" {
+		if key == ServiceKey || side == 1 && inA[i].kind != missing && inA[i].kind != "" {
 			continue
 		}
 		if v.result.Keys++; side == 1 || v.difference(inA[i], inB[i]) != "" {
@@ -217,11 +243,14 @@ func (v *verifier) compareLibraries(ctx context.Context) error {
 	var code [2]map[string]string
 	for i, d := range v.sides {
 		code[i] = map[string]string{}
-		if compareVersions(d.seed.info["redis_version"], "7.0") < 0 {
+		if version := d.seed.info["redis_version"]; version != "" && compareVersions(version, "7.0") < 0 {
 			continue
 		}
 		list, err := d.seed.do(ctx, "FUNCTION", "LIST", "WITHCODE")
-		if errors.As(err, new(*resp.Error)) {
+		if isReply(err) {
+			if !Unsupported(err) {
+				v.result.Incomplete = "function libraries: " + err.Error()
+			}
 			v.result.Unchecked = append(v.result.Unchecked, "function libraries: "+err.Error())
 			return nil
 		} else if err != nil {

@@ -12,7 +12,15 @@ import (
 	"github.com/vedette-ha/vedette/integration/internal/harness"
 )
 
-func TestMain(m *testing.M) { harness.Main(m) }
+func TestMain(m *testing.M) {
+	dir, err := os.MkdirTemp("", "vedette-state") // for the records of cutovers
+	if err != nil {
+		panic(err)
+	}
+	defer os.RemoveAll(dir)
+	os.Setenv("XDG_STATE_HOME", dir)
+	harness.Main(m)
+}
 
 // startSource starts Redis with a configuration file.
 func startSource(t *testing.T, lines ...string) *harness.Process {

@@ -42,6 +42,9 @@ func (r *RunningTool) Kill() {
 	<-r.exited
 }
 
+// Signal sends a signal, unless the process has exited.
+func (r *RunningTool) Signal(sig os.Signal) { _ = r.cmd.Process.Signal(sig) }
+
 // Status returns the exit status, and whether the process has exited.
 func (r *RunningTool) Status() (status int, exited bool) {
 	select {
