@@ -17,6 +17,7 @@ import (
 
 	"github.com/vedette-ha/vedette/backup"
 	"github.com/vedette-ha/vedette/internal/admin"
+	"github.com/vedette-ha/vedette/internal/resolver"
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
@@ -196,6 +197,7 @@ func withSourceSettings(c *cli.Context, use func(*backup.Deployment, *connSettin
 		access.Timeout = sourceTimeout
 	}
 	settings.reloadCredentials(&access)
+	access.Lookup = resolver.System
 	d := admin.Open(access)
 	defer d.Close()
 	src, err := backup.Connect(c.Context, d, server)

@@ -32,6 +32,7 @@ func newMigrationTarget(o Options) *Proxy {
 	}
 	o.Master, o.Sentinels, o.Sentinel, o.DialServer, o.SecureServer = to.Master, to.Sentinels, to.Sentinel, to.DialServer, to.SecureServer
 	o.ServerUser, o.ServerPassword, o.ServerReload, o.MigrateTo = to.ServerUser, to.ServerPassword, to.ServerReload, nil
+	o.SecureSentinel, o.Lookup = to.SecureSentinel, to.Lookup
 	o.Log = o.Log.With().Str("side", "target").Logger()
 	return New(o)
 }
@@ -44,7 +45,7 @@ func (x *Proxy) followMigration(ctx context.Context, running *sync.WaitGroup, fa
 	}
 	t.router = newRouter(&t.opts, x.ports, fail)
 	m := &migration{source: x.router, target: t.router, serving: x.router, routes: map[*router][]route{}}
-	t.router.relay, t.router.migration, x.router.migration = t.relay, m, m
+	t.router.relay, t.router.names, t.router.migration, x.router.migration = t.relay, t.names, m, m
 	running.Go(func() { t.router.run(ctx) })
 	running.Go(func() { t.relay.Run(ctx) })
 }

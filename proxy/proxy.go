@@ -6,7 +6,7 @@
 //
 // Reading order: proxy.go, router.go, topology.go and sentinel_link.go (following the sentinels),
 // route.go, port.go, loop.go, conn.go, dialer.go, tunnels.go, heartbeat.go (drains), probe.go, replicas.go (read
-// port), liveness.go, self_check.go, symptoms.go, relay.go, memory.go, upstream_close.go, migration.go.
+// port), liveness.go, self_check.go, symptoms.go, relay.go, names.go, memory.go, upstream_close.go, migration.go.
 package proxy
 
 import (
@@ -24,6 +24,7 @@ import (
 
 	"github.com/vedette-ha/vedette/internal/client"
 	"github.com/vedette-ha/vedette/internal/frontend"
+	"github.com/vedette-ha/vedette/internal/resolver"
 	"github.com/vedette-ha/vedette/internal/resume"
 	"github.com/vedette-ha/vedette/internal/web"
 	"github.com/vedette-ha/vedette/proxy/internal/relay"
@@ -61,6 +62,11 @@ type Options struct {
 	// SecureServer adds the data servers' TLS to a dialer. Only with it can the proxy connect through a
 	// sentinel while it cannot reach the master. It defaults to [NoTLS] if DialServer is unset too.
 	SecureServer func(client.DialFunc) client.DialFunc
+	// SecureSentinel, if set, adds the sentinels' TLS to Sentinel.Dial.
+	SecureSentinel func(client.DialFunc) client.DialFunc
+	// Lookup resolves host names, so that DialServer and Sentinel.Dial get only IP addresses. Only with it
+	// can the proxy connect during a DNS outage. It defaults to the system resolver if both are unset.
+	Lookup func(ctx context.Context, host string) ([]string, error)
 	// ServerUser and ServerPassword authenticate the proxy's health checks, its tunnels and its
 	// subscription to heartbeats. Clients never get to use them.
 	ServerUser, ServerPassword string
@@ -124,6 +130,7 @@ type Proxy struct {
 	ports  []*port // the main port, and the read port if there is one
 	router *router
 	relay  *relay.Dialer
+	names  names
 	target *Proxy // follows Options.MigrateTo, and has no ports of its own; nil without it
 }
 
@@ -136,6 +143,9 @@ func New(o Options) *Proxy {
 	o.MaxLag = cmp.Or(o.MaxLag, DefaultMaxLag)
 	o.Timeout = cmp.Or(o.Timeout, DefaultTimeout)
 	o.Sentinel.Limits = controlLimits()
+	if o.Lookup == nil && o.DialServer == nil && o.Sentinel.Dial == nil {
+		o.Lookup = resolver.System
+	}
 	if o.DialServer == nil && o.SecureServer == nil {
 		o.SecureServer = NoTLS
 	}
@@ -143,8 +153,9 @@ func New(o Options) *Proxy {
 		o.DialServer = (&net.Dialer{KeepAlive: -1}).DialContext // socket.open enables keepalive instead
 	}
 	target := newMigrationTarget(o)
+	names := insertResolver(&o)
 	dialer := insertRelay(&o)
-	return &Proxy{opts: o, relay: dialer, target: target}
+	return &Proxy{opts: o, relay: dialer, names: names, target: target}
 }
 
 // Run serves clients until ctx is canceled, and then drains them.
@@ -169,7 +180,7 @@ func (x *Proxy) Run(ctx context.Context) error {
 	// still need the sentinels and new upstream connections.
 	background, stop := context.WithCancel(context.WithoutCancel(ctx))
 	x.router = newRouter(&x.opts, x.ports, fail)
-	x.router.relay = x.relay
+	x.router.relay, x.router.names = x.relay, x.names
 	httpPort := x.newHTTPPort(ctx.Done())
 	if ctx.Err() == nil {
 		x.followMigration(background, &helpers, fail)

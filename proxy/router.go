@@ -22,6 +22,7 @@ type router struct {
 	fail  func(error) // stops the proxy
 	inbox chan func()
 	relay *relay.Dialer
+	names names
 	// migration is shared with the router of the other side. It is nil without Options.MigrateTo.
 	migration *migration
 
@@ -56,6 +57,7 @@ func newRouter(opts *Options, ports []*port, fail func(error)) *router {
 
 // run follows the sentinels until ctx is canceled.
 func (d *router) run(ctx context.Context) {
+	defer d.names.resolver.Close()
 	defer d.running.Wait()
 	for {
 		d.updateLinks(ctx)
@@ -118,6 +120,7 @@ func (d *router) observe(addr string, r report) {
 	t, log := d.topology, &d.opts.Log
 	oldMaster := t.master()
 	t.observe(time.Now(), addr, r)
+	d.names.prefetch(t.tracker.Members())
 	d.relay.Follow(t.master().Addr, t.relays())
 	d.publish()
 	// One report can change whether other sentinels are trusted.

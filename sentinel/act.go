@@ -118,6 +118,7 @@ func (lp *loop) publishHello(a failover.SayHello) {
 	}
 	h.Code = lp.s.quorum.SignHello(h.Text())
 	n.command.Send(nil, []any{a.Command, frontend.HelloChannel, h.String()})
+	announceMembers(lp, a.Node.Master, n)
 }
 
 // reportToPeers sends this sentinel's SDOWN state for a master to a.To, or to all Vedette peers if a.To

@@ -78,6 +78,7 @@ func (lp *loop) connect(a failover.Connect) {
 				l.Reset()
 			}
 		}
+		n.expect(lp.s)
 		lp.syncHeartbeats(n)
 		return
 	}
@@ -105,6 +106,7 @@ func (lp *loop) connect(a failover.Connect) {
 		n.pubsub.Follow(n.command)
 	}
 	lp.links[a.Node] = n
+	n.expect(lp.s)
 	if a.Node.IsSentinel() {
 		lp.sentinels[a.Node.Sentinel] = n
 	} else {
@@ -169,6 +171,10 @@ func (lp *loop) cacheInfo(node failover.Node, at time.Time, text string, parsed 
 	n.info, n.infoAt = text, at
 	previous := n.parsedInfo
 	n.parsedInfo = parsed
+	if previous.RunID != parsed.RunID {
+		n.expect(lp.s)
+		announceMembers(lp, node.Master, nil)
+	}
 	lp.recordServerChanges(n, &previous)
 	n.history.Add(at, &n.parsedInfo)
 	n.sampleOffset(at, &parsed)

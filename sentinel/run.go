@@ -65,6 +65,7 @@ func (s *Sentinel) openStore() (*quorum.Store, error) {
 func (s *Sentinel) Run(ctx context.Context) error {
 	ctx, s.stop = context.WithCancelCause(ctx)
 	defer s.stop(nil)
+	defer s.resolver.Close()
 	var wg sync.WaitGroup
 	s.listeners.OnAccept = func(conn net.Conn) { wg.Go(func() { s.serve(ctx, conn) }) }
 	s.listeners.LoadBalancers = s.opts.Config.ProxyProtocolFrom

@@ -20,6 +20,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/drill/store"
 	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/internal/platform/durable"
+	"github.com/vedette-ha/vedette/internal/resolver"
 	"github.com/vedette-ha/vedette/internal/signals"
 	"github.com/vedette-ha/vedette/internal/topology"
 	"github.com/vedette-ha/vedette/internal/web"
@@ -239,7 +240,7 @@ func withDefaults(o Options) Options {
 		o.Exit = exit
 	}
 	if o.Lookup == nil {
-		o.Lookup = net.DefaultResolver.LookupHost
+		o.Lookup = resolver.System
 	}
 	if o.Random == nil {
 		o.Random = rand.Reader

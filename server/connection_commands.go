@@ -4,6 +4,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/internal/frontend/tracking"
 	"github.com/vedette-ha/vedette/internal/replyversion"
+	"github.com/vedette-ha/vedette/internal/resolver"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/command"
 	"github.com/vedette-ha/vedette/server/internal/disconnect"
@@ -45,6 +46,8 @@ func cmdPing(ctx *command.Ctx) error {
 		} else if c.isProbe(ctx.Args[1]) {
 			ctx.Out.BulkString(c.srv.runProbe(c))
 			return nil
+		} else if members := resolver.ParseAnnouncement(ctx.Args[1]); members != nil && c.user != nil && (c.user.MayRun("slaveof") || c.user.MayRun("replicaof")) {
+			c.srv.transport.Prefetch(members)
 		}
 		ctx.Out.Bulk(ctx.Args[1])
 		return nil

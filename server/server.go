@@ -401,5 +401,6 @@ func (s *Server) cleanup() {
 		s.cluster.Close()
 	}
 	s.migrate.Close()
+	s.transport.Close()
 	s.loop.Poller.Close()
 }

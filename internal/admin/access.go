@@ -13,6 +13,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/desired"
 	"github.com/vedette-ha/vedette/internal/diagnosis"
 	"github.com/vedette-ha/vedette/internal/discovery"
+	"github.com/vedette-ha/vedette/internal/resolver"
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
@@ -26,6 +27,8 @@ type Access struct {
 	Listed func(addr string) bool
 	// Timeout limits each connection attempt and each request. The default is 1 s.
 	Timeout time.Duration
+	// Lookup, if set, resolves host names through a cache, so that a service outlasts a DNS outage.
+	Lookup resolver.LookupFunc
 }
 
 const defaultTimeout = time.Second
@@ -33,7 +36,9 @@ const defaultTimeout = time.Second
 // Deployment caches one connection per sentinel and data server. It is safe for concurrent use;
 // requests to the same address are serialized.
 type Deployment struct {
-	access Access
+	access                   Access
+	names                    *resolver.Resolver // nil without Access.Lookup
+	nodeLogin, sentinelLogin resolver.Login
 
 	mu      sync.Mutex // guards what follows; not held during I/O
 	conns   map[string]*lazyConn
@@ -58,7 +63,13 @@ func Open(a Access) *Deployment {
 		a.Timeout = defaultTimeout
 	}
 	a.Sentinels = slices.Clone(a.Sentinels)
-	return &Deployment{access: a, conns: map[string]*lazyConn{}, finders: map[string]*discovery.Finder{}, refused: map[string]*desired.Server{}}
+	d := &Deployment{access: a, conns: map[string]*lazyConn{}, finders: map[string]*discovery.Finder{}, refused: map[string]*desired.Server{}}
+	if a.Lookup != nil {
+		d.nodeLogin, d.sentinelLogin = resolver.LoginWith(a.Node, nil), resolver.LoginWith(a.Sentinel, nil)
+		d.names = resolver.New(resolver.Config{Lookup: a.Lookup, Login: d.nodeLogin})
+		d.access.Node, d.access.Sentinel = d.nodeLogin(d.names.Wrap), d.sentinelLogin(d.names.Wrap)
+	}
+	return d
 }
 
 // Access returns the settings passed to Open, with defaults applied.
@@ -66,6 +77,7 @@ func (d *Deployment) Access() Access { return d.access }
 
 // Close closes all connections.
 func (d *Deployment) Close() {
+	defer d.names.Close()
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for _, l := range d.conns {

@@ -25,7 +25,9 @@ func (d *Deployment) Find(ctx context.Context, name string) discovery.Result {
 		d.finders[name] = f
 	}
 	d.mu.Unlock()
-	return f.Find(ctx)
+	found := f.Find(ctx)
+	found.Members.Prefetch(d.names, d.nodeLogin, d.sentinelLogin)
+	return found
 }
 
 // queryBriefly is querySentinel with a timeout that a distant deadline of ctx does not extend.

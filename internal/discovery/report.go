@@ -31,7 +31,7 @@ type Config struct {
 	Epoch uint64
 }
 
-// Peer is a sentinel that another one lists.
+// Peer is a sentinel or a data server that a sentinel lists.
 type Peer struct{ Addr, ID string }
 
 // Report is what one sentinel knows about a master.
@@ -40,6 +40,7 @@ type Report struct {
 	ID       string // empty before Redis 6.2, or without permission
 	Master   Config
 	Replicas []string
+	Servers  []Peer // the master and the replicas, with their run IDs
 	// AllReplicas is set if Replicas is complete. An ACL or replica-announced may hide replicas.
 	AllReplicas bool
 	Peers       []Peer
@@ -94,9 +95,10 @@ func NewReport(sentinel string, master, peers, replicas resp.Value) Report {
 			r.Peers = append(r.Peers, p)
 		}
 	}
+	r.Servers = []Peer{{address(master), field(master, "runid")}}
 	for _, v := range replicas.Array[:min(len(replicas.Array), maxReplicas)] {
 		if addr := address(v); addr != "" {
-			r.Replicas = append(r.Replicas, addr)
+			r.Replicas, r.Servers = append(r.Replicas, addr), append(r.Servers, Peer{addr, field(v, "runid")})
 		}
 	}
 	r.AllReplicas = len(r.Replicas) > 0 && strconv.Itoa(len(r.Replicas)) == r.Field("num-slaves")

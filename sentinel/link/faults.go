@@ -7,6 +7,7 @@ import (
 	"syscall"
 
 	"github.com/vedette-ha/vedette/failover"
+	"github.com/vedette-ha/vedette/internal/resolver"
 	"github.com/vedette-ha/vedette/internal/tlsconfig"
 )
 
@@ -29,7 +30,7 @@ var (
 // Fault classifies d.Cause.
 func (d Down) Fault() failover.Fault {
 	err := d.Cause
-	var name *nameError
+	var name *resolver.NameError
 	var timeout net.Error
 	switch {
 	case errors.Is(err, errLinkReset):
@@ -48,9 +49,8 @@ func (d Down) Fault() failover.Fault {
 	return failover.FaultUnreachable
 }
 
-// Unresolved reports whether the failed dial used a cached address because the host name no longer
-// resolves.
-func (d Down) Unresolved() bool { return errors.As(d.Cause, new(*staleError)) }
+// Unresolved reports whether the dial failed and the host name no longer resolves.
+func (d Down) Unresolved() bool { return errors.As(d.Cause, new(*resolver.StaleError)) }
 
 // Told returns the error reply that the node sent before closing the connection, if any.
 func (d Down) Told() (text string, ok bool) {

@@ -12,6 +12,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/client"
 	"github.com/vedette-ha/vedette/internal/netpoll"
 	"github.com/vedette-ha/vedette/internal/reference/ca"
+	"github.com/vedette-ha/vedette/internal/resolver"
 	"github.com/vedette-ha/vedette/internal/tlsconfig"
 	"github.com/vedette-ha/vedette/proxy"
 )
@@ -59,8 +60,8 @@ func SecureProxyUpstream(ctx context.Context, reload func() (*tls.Config, error)
 		}
 	}
 	o.BundleSerial = func() int { return ca.ClientBundleSerial(current.Load()) }
-	o.DialServer = dialTCP
-	o.Sentinel.TLS, o.Sentinel.Dial = nil, o.SecureServer(dialTCP)
+	o.DialServer, o.Lookup = dialTCP, resolver.System
+	o.Sentinel.TLS, o.Sentinel.Dial, o.SecureSentinel = nil, dialTCP, o.SecureServer
 	log := o.Log
 	go func() {
 		var logged string

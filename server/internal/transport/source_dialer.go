@@ -4,14 +4,20 @@ import (
 	"context"
 	"net"
 	"sync/atomic"
+
+	"github.com/vedette-ha/vedette/internal/resolver"
 )
 
 // sourceDialer dials from bind-source-addr when possible. It is safe for concurrent use.
 type sourceDialer struct {
 	source atomic.Pointer[string] // host name or IP; nil or "" means any
+	names  *resolver.Resolver
 }
 
-func (d *sourceDialer) setSource(host string) { d.source.Store(&host) }
+func (d *sourceDialer) setSource(host string) {
+	d.source.Store(&host)
+	d.names.Prefetch(resolver.Member{Addr: net.JoinHostPort(host, "0")}) // a master first needs it after a failover
+}
 
 // DialContext connects to addr. It falls back to the default source address if the configured one
 // fails, for example because this host does not have it.
@@ -21,9 +27,8 @@ func (d *sourceDialer) DialContext(ctx context.Context, network, addr string) (n
 	if source == nil || *source == "" {
 		return plain.DialContext(ctx, network, addr)
 	}
-	ips, err := net.DefaultResolver.LookupIP(ctx, "ip", *source)
-	if err == nil && len(ips) > 0 {
-		bound := net.Dialer{LocalAddr: &net.TCPAddr{IP: ips[0]}}
+	if ip := net.ParseIP(d.names.Local(ctx, *source)); ip != nil {
+		bound := net.Dialer{LocalAddr: &net.TCPAddr{IP: ip}}
 		if nc, err := bound.DialContext(ctx, network, addr); err == nil {
 			return nc, nil
 		}

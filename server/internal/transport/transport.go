@@ -10,7 +10,9 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/vedette-ha/vedette/internal/client"
 	"github.com/vedette-ha/vedette/internal/info"
+	"github.com/vedette-ha/vedette/internal/resolver"
 	"github.com/vedette-ha/vedette/internal/tlsconfig"
 	"github.com/vedette-ha/vedette/server/config"
 	"github.com/vedette-ha/vedette/server/internal/startup"
@@ -23,6 +25,8 @@ type Transport struct {
 	log                  *zerolog.Logger
 	dial, dialFromSource tlsconfig.Dial
 	source               sourceDialer
+	names                *resolver.Resolver             // nil if the real network is replaced
+	login                atomic.Pointer[client.Options] // masteruser and masterauth
 	identity             atomic.Pointer[tlsconfig.Identity]
 	secureLinks          atomic.Bool
 }
@@ -31,10 +35,25 @@ type Transport struct {
 func New(cfg *config.Config, log *zerolog.Logger, dial tlsconfig.Dial) *Transport {
 	t := &Transport{cfg: cfg, log: log, dial: dial, dialFromSource: dial}
 	if dial == nil {
-		t.dial, t.dialFromSource = new(net.Dialer).DialContext, t.source.DialContext
+		t.names = resolver.New(resolver.Config{Lookup: resolver.System, Login: t.peerLogin})
+		t.source.names = t.names
+		t.dial, t.dialFromSource = new(net.Dialer).DialContext, t.names.Wrap(t.source.DialContext)
 	}
+	t.login.Store(&client.Options{})
 	return t
 }
+
+func (t *Transport) peerLogin(pin resolver.Pin) client.Options {
+	o := *t.login.Load()
+	o.Dial = t.wrap(pin(t.source.DialContext), t.SecuresReplication())
+	return o
+}
+
+// Prefetch resolves, in the background, the names that this server needs to replicate from any of members.
+func (t *Transport) Prefetch(members []resolver.Member) { t.names.Prefetch(members...) }
+
+// Close ends the lookups in progress.
+func (t *Transport) Close() { t.names.Close() }
 
 // Use applies the TLS directives with the given certificates, which are nil if nothing uses TLS.
 func (t *Transport) Use(id *tlsconfig.Identity) {
@@ -58,8 +77,11 @@ func (t *Transport) Reload() error {
 	return nil
 }
 
-// Reconfigure applies bind-source-addr.
-func (t *Transport) Reconfigure() { t.source.setSource(t.cfg.BindSourceAddr) }
+// Reconfigure applies bind-source-addr, masteruser and masterauth.
+func (t *Transport) Reconfigure() {
+	t.source.setSource(t.cfg.BindSourceAddr)
+	t.login.Store(&client.Options{Username: t.cfg.MasterUser, Password: t.cfg.MasterAuth})
+}
 
 // Identity returns the certificates in use, or nil.
 func (t *Transport) Identity() *tlsconfig.Identity { return t.identity.Load() }

@@ -1,0 +1,53 @@
+package sentinel
+
+import (
+	"cmp"
+
+	"github.com/vedette-ha/vedette/internal/client"
+	"github.com/vedette-ha/vedette/internal/resolver"
+)
+
+// This file prepares the sentinel and its data servers for a failover during a DNS outage.
+
+// expect tells the sentinel's resolver how to recognize the node.
+func (n *nodeLinks) expect(s *Sentinel) {
+	node := n.command.Node
+	login := func(pin resolver.Pin) client.Options {
+		c := n.settings.acceptedOr(s.credentialsFor(node, n.settings.get().Greeting))
+		o := client.Options{Dial: pin(s.opts.Dial), Username: c.user, Password: c.pass}
+		if node.IsSentinel() {
+			o.Dial = s.quorum.Dialer(o.Dial)
+		}
+		return o
+	}
+	s.resolver.Expect(resolver.Member{Addr: n.command.Address(), ID: cmp.Or(node.Sentinel, n.parsedInfo.RunID), Sentinel: node.IsSentinel(), Login: login})
+}
+
+// announceMembers tells the servers of a replica set which host names REPLICAOF may give them. If only is
+// set, it tells just that server.
+func announceMembers(lp *loop, set string, only *nodeLinks) {
+	m := lp.m.Agreed().Master(set)
+	if m == nil || !lp.s.settings().AnnounceHostnames {
+		return
+	}
+	var named []resolver.Member
+	var recipients []*nodeLinks
+	for _, node := range lp.nodesOf(m) {
+		n := lp.links[node]
+		if n == nil {
+			continue
+		}
+		if resolver.IsName(node.Addr.Host) {
+			named = append(named, resolver.Member{Addr: node.Addr.String(), ID: n.parsedInfo.RunID, IP: lp.s.resolver.Last(node.Addr.Host)})
+		}
+		if n.parsedInfo.Vedette && n.responsive && (only == nil || n == only) {
+			recipients = append(recipients, n)
+		}
+	}
+	if len(named) == 0 {
+		return
+	}
+	for _, n := range recipients {
+		n.command.Send(nil, []any{m.Settings.Command("PING"), resolver.Announcement(named)})
+	}
+}
