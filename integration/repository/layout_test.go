@@ -153,6 +153,7 @@ func escapesConfinement(importer, imported string) bool {
 		"github.com/urfave/cli/...":                        "./cli",
 		"github.com/youmark/pkcs8":                         "./internal/tlsconfig",
 		"github.com/zeebo/xxh3":                            "./server/command",
+		"golang.org/x/net/dns/dnsmessage":                  "./integration/...",
 		"golang.org/x/term":                                "./cli ./cli/internal/shell",
 		"mvdan.cc/sh/...":                                  "./cli/internal/sh",
 		"software.sslmate.com/src/go-pkcs12":               "./internal/reference/bundle",

@@ -35,7 +35,7 @@ type node struct {
 	port     int
 	login    *client.Options // of the harness
 	host     *sandbox.Host
-	address  atomic.Value // the current IP address, as a string
+	address  atomic.Value // the current IP address or host name, as a string
 	logRead  int          // bytes of its log file that checkFullSyncs has seen
 
 	mu           sync.Mutex // serializes overlapping faults

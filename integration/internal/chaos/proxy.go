@@ -67,6 +67,7 @@ func (w *proxiedSet) runRound(ctx context.Context, round schedule.Round) {
 		if g := guarantee(f); g == judge.MasterSilent || g == judge.MasterLink {
 			f.For += single.backoff
 		}
+		w.setDNS(ctx, f.DNS)
 		single.from = time.Now()
 		w.beginBurst(f.At + burstTail)
 		w.injectWithBreak(ctx, f)
@@ -85,6 +86,7 @@ func (w *proxiedSet) runRound(ctx context.Context, round schedule.Round) {
 			overlapping = nil
 		}
 	}
+	w.setDNS(ctx, "")
 	stopClients()
 	stopMeter()
 	w.checkPauses(singles, &stalls)

@@ -73,7 +73,8 @@ type world struct {
 	logins     logins
 	dir        string
 	network    *sandbox.Network
-	nodes      []*node // servers, then sentinels
+	dns        *sandbox.DNS // nil unless the hosts have names
+	nodes      []*node      // servers, then sentinels
 	proxies    []*node
 	olderNodes map[string]bool // by name
 	numServers int
@@ -146,6 +147,7 @@ func runWorld(ctx context.Context, o options, plan schedule.Plan, restores int) 
 	for i := range hosts {
 		w.nodes = append(w.nodes, w.newNode(i))
 	}
+	defer w.nameHosts()()
 	if w.failed() || w.secured() && !w.check(w.secure()) {
 		w.stopNodes(false)
 		return w.result

@@ -87,7 +87,7 @@ func (h *Host) ip(lines ...string) error {
 	return err
 }
 
-// Dial connects from the host. addr must be numeric, so that the calling thread creates the socket.
+// Dial connects from the host. addr must be numeric or from [NameOf], so that the calling thread creates the socket.
 func (h *Host) Dial(ctx context.Context, network, addr string) (net.Conn, error) {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
@@ -104,5 +104,5 @@ func (h *Host) Dial(ctx context.Context, network, addr string) (net.Conn, error)
 			panic(fmt.Sprint("sandbox: cannot leave a network namespace: ", err))
 		}
 	}()
-	return new(net.Dialer).DialContext(ctx, network, addr)
+	return new(net.Dialer).DialContext(ctx, network, numeric(addr))
 }

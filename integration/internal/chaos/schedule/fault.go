@@ -87,7 +87,9 @@ const (
 )
 
 // Kinds lists all kinds.
-func Kinds() []Kind { return slices.Concat(overlappingKinds(), diskKinds(), grayKinds(), proxyKinds()) }
+func Kinds() []Kind {
+	return slices.Concat(overlappingKinds(), diskKinds(), grayKinds(), proxyKinds(), []Kind{DNSOutage})
+}
 
 func proxyKinds() []Kind { return append([]Kind{Planned, Stall, Link, BreakTunnels}, linkKinds()...) }
 
@@ -113,6 +115,7 @@ type Fault struct {
 	Graceful       bool          // stop with SIGTERM instead of SIGKILL
 	Early          bool          // mode Proxy: begins as soon as there is a master, before redundancy is restored
 	BreakAt        time.Duration // mode Proxy: when the tunnels break, counted like At; 0 leaves them alone
+	DNS            DNSFault      // mode Proxy: an outage from before the fault until the deployment has recovered
 	OriginalConfig bool          // discard the rewritten configuration file
 	Stagger        time.Duration // delay between starting consecutive targets
 	FsyncDelay     time.Duration
@@ -141,6 +144,7 @@ func (f Fault) String() string {
 	add(f.For > 0, " for ", f.For)
 	add(f.Early, ", early")
 	add(f.BreakAt > 0 && f.Kind != BreakTunnels, ", tunnels break after ", f.BreakAt-f.At)
+	add(f.DNS != "", ", DNS ", f.DNS)
 	add(f.Graceful, ", graceful")
 	add(f.OriginalConfig, ", original configuration")
 	add(f.Stagger > 0, ", one start every ", f.Stagger)

@@ -58,6 +58,7 @@ type Plan struct {
 	FullCoverage bool // cluster-require-full-coverage
 	ShortTimers  bool
 	LeaseReads   bool
+	Named        bool // the hosts have names
 	// DefaultRecovery leaves the startup gate, the crash timeout and fast detection at the defaults of their directives.
 	DefaultRecovery bool
 	Rounds          []Round
@@ -118,7 +119,7 @@ func (s source) millis(low, high int) time.Duration {
 // Generate returns the plan for a seed.
 func Generate(seed uint64, mode Mode, filter Filter) Plan {
 	if mode == Proxy {
-		return generateProxy(seed, filter)
+		return generateProxy(seed, filter).withDNSOutages(filter)
 	}
 	if mode == Witness {
 		return generateWitness(seed, filter)
