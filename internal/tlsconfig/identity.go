@@ -89,16 +89,21 @@ func handshakeWithTimeout(ctx context.Context, tlsConn *tls.Conn) error {
 // Dial is a function that opens a connection, like net.Dialer.DialContext.
 type Dial = func(ctx context.Context, network, addr string) (net.Conn, error)
 
-// Dialer wraps dial with TLS.
+// Dialer wraps dial with TLS. Callers that retry use a [Pacer] instead.
 func (id *Identity) Dialer(dial Dial) Dial {
 	return func(ctx context.Context, network, addr string) (net.Conn, error) {
-		conf := id.current.Load().client.Clone()
-		conf.ServerName, _, _ = net.SplitHostPort(addr) // for SNI
-		if conf.ClientSessionCache != nil {
-			conf.ClientSessionCache = addrSessionCache{conf.ClientSessionCache, addr}
-		}
-		return Connect(ctx, dial, network, addr, conf)
+		return Connect(ctx, dial, network, addr, id.ClientConfig(addr))
 	}
+}
+
+// ClientConfig returns the current configuration for a connection to addr.
+func (id *Identity) ClientConfig(addr string) *tls.Config {
+	conf := id.current.Load().client.Clone()
+	conf.ServerName, _, _ = net.SplitHostPort(addr) // for SNI
+	if conf.ClientSessionCache != nil {
+		conf.ClientSessionCache = addrSessionCache{conf.ClientSessionCache, addr}
+	}
+	return conf
 }
 
 // CheckUsable returns an error if peers would reject the certificate now. If the process dials its peers with

@@ -34,29 +34,42 @@ const (
 	probeTimeout = time.Second
 )
 
+var errNoResponse = errors.New("no response: the server may not use TLS")
+
 // Connect makes a TLS connection to a server.
 func Connect(ctx context.Context, dial Dial, network, addr string, conf *tls.Config) (net.Conn, error) {
 	nc, err := dial(ctx, network, addr)
 	if err != nil {
 		return nil, err
 	}
-	delay := probeDelay
+	return secure(ctx, tls.Client(nc, conf), probeDelayWithin(ctx), func(ctx context.Context) bool {
+		return acceptsPlaintext(ctx, dial, network, addr)
+	})
+}
+
+func probeDelayWithin(ctx context.Context) time.Duration {
 	if until, ok := ctx.Deadline(); ok {
-		delay = min(delay, time.Until(until)/2)
+		return min(probeDelay, time.Until(until)/2)
 	}
+	return probeDelay
+}
+
+// secure performs a client's handshake, and calls isPlaintext if that takes longer than delay. It closes the
+// connection on failure.
+func secure(ctx context.Context, tlsConn *tls.Conn, delay time.Duration, isPlaintext func(context.Context) bool) (net.Conn, error) {
 	ctx, end := context.WithCancelCause(ctx)
 	defer end(nil)
 	probe := time.AfterFunc(delay, func() {
-		if acceptsPlaintext(ctx, dial, network, addr) {
+		if isPlaintext(ctx) {
 			end(TLSMismatchError{})
 		}
 	})
 	defer probe.Stop()
-	tlsConn := tls.Client(nc, conf)
-	if err = handshakeWithTimeout(ctx, tlsConn); err == nil {
+	err := handshakeWithTimeout(ctx, tlsConn)
+	if err == nil {
 		return tlsConn, nil
 	}
-	nc.Close()
+	tlsConn.NetConn().Close()
 	var plain TLSMismatchError
 	var header tls.RecordHeaderError
 	switch {
@@ -65,7 +78,7 @@ func Connect(ctx context.Context, dial Dial, network, addr string, conf *tls.Con
 	case errors.As(err, &header) && (header.RecordHeader[0] == '-' || header.RecordHeader[0] == '+'):
 		return nil, TLSMismatchError{} // the server sent a RESP reply
 	case errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil:
-		return nil, errors.New("no response: the server may not use TLS")
+		return nil, errNoResponse
 	}
 	return nil, err
 }

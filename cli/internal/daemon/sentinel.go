@@ -92,8 +92,10 @@ func (s sentinelPlan) start(ctx context.Context, p *process, ready func()) (node
 		}
 		o.Greet = id.Greet
 		if plain.TLS.Replication {
-			o.Dial = id.Dialer(dialTLSTransport)
-			o.Secure = func(dial client.DialFunc) client.DialFunc { return id.Dialer(asTLSTransport(dial, false)) }
+			o.Dial = new(tlsconfig.Pacer).Dialer(dialTLSTransport, id.ClientConfig)
+			o.Secure = func(dial client.DialFunc) client.DialFunc {
+				return new(tlsconfig.Pacer).Dialer(asTLSTransport(dial, false), id.ClientConfig)
+			}
 		}
 		o.CertificateExpires = id.Expires
 		go reloadCertificates(ctx, id, &p.log.Logger)

@@ -49,15 +49,16 @@ func SecureProxyUpstream(ctx context.Context, reload func() (*tls.Config, error)
 	}
 	var current atomic.Pointer[tls.Config]
 	current.Store(o.Sentinel.TLS)
+	// A reload replaces the certificate, but neither adds nor removes one.
+	anonymous := len(o.Sentinel.TLS.Certificates) == 0 && o.Sentinel.TLS.GetClientCertificate == nil
 	o.SecureServer = func(dial client.DialFunc) client.DialFunc {
-		return func(ctx context.Context, network, addr string) (net.Conn, error) {
+		return new(tlsconfig.Pacer).Dialer(asTLSTransport(dial, anonymous), func(addr string) *tls.Config {
 			conf := current.Load().Clone()
 			if conf.ServerName == "" {
 				conf.ServerName, _, _ = net.SplitHostPort(addr)
 			}
-			anonymous := len(conf.Certificates) == 0 && conf.GetClientCertificate == nil
-			return tlsconfig.Connect(ctx, asTLSTransport(dial, anonymous), network, addr, conf)
-		}
+			return conf
+		})
 	}
 	o.BundleSerial = func() int { return ca.ClientBundleSerial(current.Load()) }
 	o.DialServer, o.Lookup = dialTCP, resolver.System

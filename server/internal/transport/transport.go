@@ -27,6 +27,7 @@ type Transport struct {
 	source               sourceDialer
 	names                *resolver.Resolver             // nil if the real network is replaced
 	login                atomic.Pointer[client.Options] // masteruser and masterauth
+	pacer                tlsconfig.Pacer
 	identity             atomic.Pointer[tlsconfig.Identity]
 	secureLinks          atomic.Bool
 }
@@ -52,8 +53,11 @@ func (t *Transport) peerLogin(pin resolver.Pin) client.Options {
 // Prefetch resolves, in the background, the names that this server needs to replicate from any of members.
 func (t *Transport) Prefetch(members []resolver.Member) { t.names.Prefetch(members...) }
 
-// Close ends the lookups in progress.
-func (t *Transport) Close() { t.names.Close() }
+// Close ends the lookups and handshakes in progress.
+func (t *Transport) Close() {
+	t.names.Close()
+	t.pacer.Close()
+}
 
 // Use applies the TLS directives with the given certificates, which are nil if nothing uses TLS.
 func (t *Transport) Use(id *tlsconfig.Identity) {
@@ -105,7 +109,12 @@ func (t *Transport) DialReplication(ctx context.Context, network, addr string) (
 }
 
 // PeerDialer returns the dialer for other servers of the deployment, which binds to bind-source-addr.
-func (t *Transport) PeerDialer(secure bool) tlsconfig.Dial { return t.wrap(t.dialFromSource, secure) }
+func (t *Transport) PeerDialer(secure bool) tlsconfig.Dial {
+	if !secure {
+		return t.dialFromSource
+	}
+	return t.pacer.Dialer(t.dialFromSource, t.Identity().ClientConfig)
+}
 
 // Dialer returns the dialer for any other server.
 func (t *Transport) Dialer(secure bool) tlsconfig.Dial { return t.wrap(t.dial, secure) }
