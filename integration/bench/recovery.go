@@ -91,6 +91,11 @@ func (b *bench) runRecoveryEvents(ctx context.Context, side string, mb, pair int
 	}
 	for _, e := range events {
 		m, err := s.measure(ctx, e)
+		if side == redisSide && errors.Is(err, context.DeadlineExceeded) {
+			// With its default output buffer limit, Redis can repeat full syncs indefinitely.
+			fmt.Fprintf(os.Stderr, "%s: Redis did not recover, so its remaining events are skipped: %v\n", e.caseName(mb), err)
+			return nil
+		}
 		if err == nil {
 			err = b.journal.add(e.caseName(mb), side, pair, m)
 		}
