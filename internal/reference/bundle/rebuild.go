@@ -36,7 +36,7 @@ type Rebuild struct {
 // PlanRebuild changes d, but none of its files, to a deployment of hosts with the users and settings in
 // stored, which may be nil. Without hosts, the addresses stay.
 func (d *Directory) PlanRebuild(hosts []Host, stored *desired.Export, now time.Time) (*Rebuild, error) {
-	s, oldCount := &d.Spec, len(d.Spec.Hosts)
+	s, oldCount, hadTwoDataHosts := &d.Spec, len(d.Spec.Hosts), len(d.Spec.DataHosts()) == 2
 	s.adoptCurrentRevision()
 	s.AppliedRevision, s.Rebuild = s.Revision, randomHex(8)
 	// The directory may be an old copy, whose serial number the application hosts have long passed.
@@ -57,6 +57,12 @@ func (d *Directory) PlanRebuild(hosts []Host, stored *desired.Export, now time.T
 	p := planRebuild(s, d.Secrets, reference.NewSecrets(), stored)
 	if stored != nil && stored.Quorum > 0 && stored.Quorum <= oldCount && len(s.Hosts) == oldCount {
 		p.config.Quorum = stored.Quorum
+	}
+	if hadTwoDataHosts && len(s.DataHosts()) > 2 {
+		s.SentinelSettings, p.config.ExtraSentinelLines = s.withoutWitnessDefault(s.SentinelSettings), s.withoutWitnessDefault(p.config.ExtraSentinelLines)
+	}
+	if len(s.DataHosts()) > 2 && p.config.Preference() == "consistency" {
+		p.warnf("With no-loss-prefer consistency, writes may have only one copy. To require two: SENTINEL SET %s no-loss-prefer safety", s.Master)
 	}
 	d.Secrets = p.config.Secrets
 	r, m := &Rebuild{Warnings: p.warnings, d: d}, Manifest{Spec: *s}

@@ -116,3 +116,23 @@ func TestProbeRecognizesOwnHosts(t *testing.T) {
 		ln.Close()
 	}
 }
+
+// The default for two data hosts must not let one of three acknowledge writes alone.
+func TestRebuildOfWitnessLayout(t *testing.T) {
+	hosts := func(witness bool) []Host { return []Host{{Name: "a"}, {Name: "b"}, {Name: "c", Witness: witness}} }
+	backup := &desired.Export{MasterOptions: map[string]desired.Option{"no-loss-prefer": {Value: "consistency", Default: "safety"}}}
+	for _, stored := range []*desired.Export{nil, backup} {
+		for _, witness := range []bool{true, false} {
+			d := saved(t, time.Now())
+			d.Spec.Hosts = hosts(true)
+			d.Spec.SentinelSettings = d.Spec.withWitnessDefault()
+			r, err := d.PlanRebuild(hosts(witness), stored, time.Now())
+			check(t, err)
+			line := reference.ConsistencyLine(d.Spec.Master)
+			inBundle, inSpec := bytes.Contains(r.Bundles[0].Files[SentinelConf], []byte(line)), slices.Contains(d.Spec.SentinelSettings, line)
+			if inBundle != witness || inSpec != witness {
+				t.Errorf("witness %t: consistency in the bundle: %t, in the directory: %t", witness, inBundle, inSpec)
+			}
+		}
+	}
+}

@@ -157,6 +157,11 @@ func (s *Spec) withWitnessDefault() []string {
 	return append(slices.Clone(s.SentinelSettings), reference.ConsistencyLine(s.Master))
 }
 
+// withoutWitnessDefault returns the sentinel settings for a deployment that has outgrown two data hosts.
+func (s *Spec) withoutWitnessDefault(lines []string) []string {
+	return slices.DeleteFunc(slices.Clone(lines), func(line string) bool { return line == reference.ConsistencyLine(s.Master) })
+}
+
 // stamped returns s with the oldest format that can describe it.
 func (s Spec) stamped() Spec {
 	if s.Format = format; s.Witnesses() > 0 {
@@ -260,8 +265,8 @@ func (s *Spec) Add(h Host) error {
 	}
 	h.Join = true
 	s.Hosts = append(s.Hosts, h)
-	if !h.Witness && len(s.DataHosts()) == 3 { // the default for two data hosts no longer applies
-		s.SentinelSettings = slices.DeleteFunc(s.SentinelSettings, func(line string) bool { return line == reference.ConsistencyLine(s.Master) })
+	if !h.Witness && len(s.DataHosts()) == 3 {
+		s.SentinelSettings = s.withoutWitnessDefault(s.SentinelSettings)
 	}
 	s.Retired = slices.DeleteFunc(s.Retired, func(name string) bool { return name == h.Name })
 	return nil
