@@ -35,8 +35,8 @@ func (s *State) InitialMaxmemory(servers []*Server) string {
 		return ""
 	}
 	limit, _ := info.SafeMaxmemory(infos)
-	if slices.ContainsFunc(infos, func(i *info.Server) bool { return i.MemoryCounted > limit && i.Policy != "noeviction" }) {
-		return "0" // the limit would evict keys, such as restored ones, so a finding leaves it to the operator
+	if slices.ContainsFunc(infos, func(i *info.Server) bool { return i.MemoryCounted > limit }) {
+		return "0" // the limit would evict keys or stop writes, as after a rebuild, so a finding leaves it to the operator
 	}
 	return strconv.FormatInt(limit, 10)
 }

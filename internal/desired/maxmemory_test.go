@@ -20,7 +20,7 @@ func TestInitialMaxmemory(t *testing.T) {
 		"an upgrade":           {func(s []*Server, _ *State) { s[2].Info.MaxmemoryAuto = 0 }, "0"},
 		"a smaller host joins": {func(s []*Server, _ *State) { s[0].Info.MaxmemoryAuto, s[0].Info.MemoryMax = 0, 1e9 }, "1000000000"},
 		"managed":              {func(_ []*Server, state *State) { state.Settings = map[string]string{"maxmemory": "0"} }, "0"},
-		"already full":         {func(s []*Server, _ *State) { s[0].Info.MemoryCounted = 1e8 }, derived},
+		"already full":         {func(s []*Server, _ *State) { s[0].Info.MemoryCounted = 1e8 }, "0"},
 		"it would evict":       {func(s []*Server, _ *State) { s[0].Info.MemoryCounted, s[0].Info.Policy = 1e8, "allkeys-lru" }, "0"},
 	} {
 		var servers []*Server
