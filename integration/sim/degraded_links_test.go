@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -105,4 +106,40 @@ func TestLossyMasterSeeds(t *testing.T) {
 			a.checkData(true)
 		})
 	})
+}
+
+// With two data hosts, the server with the better links continues alone, whichever host has the Raft leader. Each
+// server shares its host with a sentinel: A with n1, and B with n2. W is the witness.
+func TestDegradedLinksWithAWitness(t *testing.T) {
+	const lasts = 4 * time.Second
+	blackHole := memnet.Degradation{MTU: 1400}
+	for _, tc := range []struct {
+		near, far string
+		memnet.Degradation
+		valueBytes, priority int // the replica-priority of n2
+		leaders, verdict     string
+	}{
+		{"n1 A", "n2 B W", blackHole, 2000, 100, "ABW", "isolated"},
+		{"n2 B", "n1 A W", blackHole, 2000, 100, "ABW", "none"},
+		{"n1 A", "n2 B", blackHole, 2000, 100, "ABW", "none"},
+		{"n1", "n2", blackHole, 2000, 100, "W", "none"},
+		{"n1", "n2 B W", blackHole, 2000, 0, "AW", "none"},
+		{"n1", "n2", memnet.Degradation{BytesPerSecond: tenMbit}, 8 << 20, 100, "W", "none"},
+	} {
+		for _, leader := range tc.leaders {
+			t.Run(fmt.Sprintf("%s to %s %v priority %d leader %c", tc.near, tc.far, tc.Degradation, tc.priority, leader), func(t *testing.T) {
+				withReferenceTiming(t, 1, func(c *cluster, a *application) {
+					c.useWitnessLayout()
+					c.command(c.nodes[1].addr(), "CONFIG", "SET", "replica-priority", tc.priority)
+					first := slices.Index(c.sentinels, c.leader()) + 3 - strings.IndexRune("ABW", leader)
+					name := func(i int) string { return c.sentinels[(first+i)%3].name }
+					hosts := strings.NewReplacer("A", name(0), "B", name(1), "W", name(2))
+					c.degrade(hosts.Replace(tc.near), hosts.Replace(tc.far), tc.Degradation)
+					defer time.AfterFunc(lasts, c.net.HealAll).Stop()
+					a.queueValue(tc.valueBytes)
+					c.wantPause(a, lasts, 3*time.Second, tc.verdict)
+				})
+			})
+		}
+	}
 }

@@ -1,6 +1,7 @@
 package monitor
 
 import (
+	"slices"
 	"time"
 
 	"github.com/vedette-ha/vedette/failover/internal/clock"
@@ -11,6 +12,9 @@ import (
 // A master is also isolated if its link carries heartbeats but not the replication stream, because it loses many
 // packets or all large ones. A failover helps only if the other links are better, so each sentinel judges its own
 // links to the successors. It cannot see the links between them, so a failover is tried once, and then backs off.
+//
+// With two in-sync servers of which either may continue alone, removing the replica ends the stall too. That is
+// preferred, unless a quorum finds that the master has the worse links.
 
 const (
 	// A heartbeat is late if it follows the previous one by lateBeatGap, as after a lost packet.
@@ -28,6 +32,8 @@ type linkQuality struct {
 	lateAt [4]time.Time // when the last late heartbeats arrived, oldest first
 	// probedAt is when the first reply to INFO arrived during a stall. Unlike a heartbeat, it needs large packets.
 	probedAt time.Time
+	// outsideAt is when the last heartbeat arrived while the server was not an in-sync replica.
+	outsideAt time.Time
 }
 
 // noteBeat records a heartbeat that has followed the previous one by gap.
@@ -53,13 +59,13 @@ type degradedLink struct{ *ReplicaSet }
 // writes have good links. silentWait is the current wait for a silent master, which explains a stall that long.
 func (d degradedLink) suspect(silentWait time.Duration) Suspicion {
 	since, stalled := d.stalledSince()
-	if !stalled {
+	if !stalled || d.eitherMayContinue() && d.hasGoodLink(d.Master, since) {
 		return Suspicion{}
 	}
 	s, now, began := d.Settings(), d.Now(), since
 	successors, candidate, onlyMasterLossy := 0, false, d.Master.beats.link.hasLate(4, shortLossPeriod, now)
 	for _, n := range d.Servers {
-		if q := &n.beats.link; d.isRunningReplica(n) && q.probedAt.After(began) && q.isGood(now) {
+		if q := &n.beats.link; d.isRunningReplica(n) && d.hasGoodLink(n, began) {
 			successors++
 			candidate = candidate || d.isWitness(n)
 			onlyMasterLossy = onlyMasterLossy && !q.hasLate(1, shortLossPeriod, now)
@@ -85,11 +91,31 @@ func (d degradedLink) stalledSince() (since time.Time, stalled bool) {
 		default:
 			// After a wider partition, n gets time to reconnect.
 			began := clock.Later(n.beats.at.Add(-n.beats.last.LinkStall), n.beats.resumedAt.Add(maxBeatRedial))
+			began = clock.Later(began, n.beats.link.outsideAt) // it can rejoin before it reports the end of a stall
 			since, stalled = clock.Later(since, began), true
 		}
 	}
 	stalled = stalled && d.fastVerdictsAllowed() && d.Agreed.FailoverIsLossless() && d.linkBackoff.left(d.Now()) == 0
 	return clock.Later(since, d.evidenceValidSince()), stalled
+}
+
+// eitherMayContinue reports whether the in-sync set has two members, and needs only one.
+func (d degradedLink) eitherMayContinue() bool {
+	return d.Agreed.NoLossEnforced() && d.Settings().MinCopies() == 1 && len(d.Agreed.Safety.Set) == 2
+}
+
+// hasGoodLink reports whether this sentinel's link to n loses few packets, and has carried large ones since t.
+func (d degradedLink) hasGoodLink(n *Server, t time.Time) bool {
+	return n.beats.link.probedAt.After(t) && n.beats.link.isGood(d.Now())
+}
+
+// awaitsVerdict reports whether the last replica, stalled since the given time, must stay in the in-sync set for a
+// failover. A sentinel with a bad link to either server may be at the faulty end itself, so it gives the others time
+// to decide. That wait is bounded, because they may have no quorum or no eligible replica.
+func (d degradedLink) awaitsVerdict(since time.Time) bool {
+	return d.Now().Sub(since) < d.SilentWait()+3*d.Settings().SilentAfter() && slices.ContainsFunc(d.Servers, func(n *Server) bool {
+		return (n == d.Master || d.isWitness(n)) && !d.hasGoodLink(n, since)
+	})
 }
 
 // stallsAllReplicas reports whether no change of the in-sync set would let the master acknowledge writes.
@@ -114,16 +140,17 @@ func (d degradedLink) isRunningReplica(n *Server) bool {
 	return n.IsReplica() && !d.IsAlias(n) && d.beating(n) && n.Info.NoLoss.On && !n.beats.last.Loading && d.listensToMaster(n)
 }
 
-// probeSuccessors requests and records the INFO that [degradedLink.suspect] needs.
-func (w *Watch) probeSuccessors() {
+// probeLinks requests and records the INFO that [degradedLink.suspect] needs.
+func (w *Watch) probeLinks() {
 	d := degradedLink{w.ReplicaSet}
 	since, stalled := d.stalledSince()
 	if !stalled || !w.Now().After(since) {
 		return
 	}
 	for _, n := range w.Servers {
+		needed := d.isRunningReplica(n) || n == w.Master && d.eitherMayContinue()
 		switch q := &n.beats.link; {
-		case !d.isRunningReplica(n) || q.probedAt.After(since):
+		case !needed || q.probedAt.After(since):
 		case n.InfoSentAt.After(since):
 			q.probedAt = n.InfoAt
 		case !n.LastInfoRequest.After(since):

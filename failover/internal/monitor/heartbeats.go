@@ -68,8 +68,11 @@ func (w *Watch) Heartbeat(n *Server, b *info.Beat) (relevant bool) {
 	}
 	n.beats = heartbeats{last: *b, master: master, at: w.Now(), stalled: w.mon.clock.Stalled(), resumedAt: resumedAt,
 		link: old.link, failingSince: failingSince}
+	if !w.isWitness(n) {
+		n.beats.link.outsideAt = w.Now()
+	}
 	if b.LinkStall > 0 {
-		w.probeSuccessors()
+		w.probeLinks()
 	}
 	return wasSuspected || w.suspectedByHeartbeats()
 }
@@ -81,7 +84,11 @@ func (rs *ReplicaSet) suspectedByHeartbeats() bool {
 
 // MayBeIsolated reports whether the master has the verdict isolated, or shows its first signs.
 func (rs *ReplicaSet) MayBeIsolated() bool {
-	return rs.suspectHeartbeats(rs.Master).Verdict == topology.VerdictIsolated || rs.awaitsAllReplicas() || degradedLink{rs}.stallsAllReplicas()
+	d := degradedLink{rs}
+	if since, stalled := d.stalledSince(); stalled && d.eitherMayContinue() {
+		return d.awaitsVerdict(since) || rs.awaitsAllReplicas()
+	}
+	return rs.suspectHeartbeats(rs.Master).Verdict == topology.VerdictIsolated || rs.awaitsAllReplicas() || d.stallsAllReplicas()
 }
 
 // awaitsAllReplicas reports whether the master has begun to wait for every in-sync replica, although they
