@@ -69,7 +69,7 @@ func migrateRunCommands(std Streams) []*cli.Command {
 			if err != nil {
 				return err
 			}
-			if s == nil {
+			if d.NoteForced(s); s == nil {
 				if closed, _ := d.TargetClosed(c.Context); closed { // the user may have access only to the sentinels
 					d.Log("Warning: a migration that the sentinels no longer record has closed the target to writes. To reopen it: vedette migrate abort")
 				}
@@ -111,6 +111,7 @@ func driverCommand(std Streams, c cli.Command, act func(*cli.Context, *importer.
 					printLinef(std.Err, format, args...)
 				}
 			}}
+		d.Alert = func(format string, args ...any) { printLinef(std.Err, format, args...) }
 		d.Import = func(change desired.Change) error { return importChange(c, std, d, change) }
 		settings, err := deploymentSettings(c)
 		if err != nil {
@@ -414,6 +415,7 @@ func migrateTo(c *cli.Context, std Streams, d *importer.Driver, goal importer.Go
 	}
 	if _, err := d.Update(c.Context, func(s *importer.State) error {
 		s.Ignore = slices.DeleteFunc(s.Ignore, func(addr string) bool { return slices.Contains(back, addr) })
+		d.NoteForced(s)
 		return s.Ask(request)
 	}); err != nil {
 		return err

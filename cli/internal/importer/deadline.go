@@ -124,7 +124,7 @@ func (d *Driver) settle(ctx context.Context) {
 		return
 	}
 	if interrupted {
-		d.Log("Neither side takes writes, so the phase %s is completed or undone first. If this process is killed, run: vedette %s", s.Phase, s.Status().WayOut())
+		d.Alert("Neither side takes writes, so the phase %s is completed or undone first. If this process is killed, run: vedette %s", s.Phase, s.Status().WayOut())
 	}
 	for end := time.Now().Add(s.deadline()); d.pause.due.Load() != nil; {
 		switch err := d.attempt(ctx, d.endPause); {
@@ -179,7 +179,7 @@ func (d *Driver) overdue() error {
 func (d *Driver) Situation(ctx context.Context) string {
 	ctx = context.WithoutCancel(ctx)
 	s, available := d.inspectTarget(ctx)
-	if s == nil {
+	if d.NoteForced(s); s == nil {
 		return ""
 	}
 	command := func(words string) string {
@@ -187,6 +187,8 @@ func (d *Driver) Situation(ctx context.Context) string {
 	}
 	const outage = "Applications may be unable to write to either side."
 	switch side, status := s.Phase.Rule().Writable, s.Status(); {
+	case s.Forced && !s.SourceClosed && !s.Reached(Rollback):
+		return "A rollback has been forced, and both sides may be writable. To complete it once the target responds, run: " + command("rollback --force")
 	case side == cutover.Source && !s.SourceClosed && s.Goal == Rollback:
 		return "The source takes writes again, but its failovers may still be disabled. To complete the rollback, run: " + command("rollback")
 	case side == cutover.Source && !s.SourceClosed:
@@ -216,8 +218,8 @@ func (d *Driver) Situation(ctx context.Context) string {
 func (d *Driver) inspectTarget(ctx context.Context) (s *State, available bool) {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
-	s, err := d.Update(ctx, unchanged) // which proves a majority
-	if isFatal(err) || isAccessError(err) || s == nil && isReply(err) { // the options are at fault, not the target
+	s, err := d.Update(ctx, unchanged)                                 // which proves a majority
+	if isFatal(err) || rejectsLogin(err) || s == nil && isReply(err) { // the options are at fault, not the target
 		return nil, false
 	} else if s == nil && !errors.Is(err, ErrNoMigration) {
 		s = cmp.Or(d.Saved(), d.state.Load())

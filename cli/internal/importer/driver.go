@@ -35,7 +35,8 @@ type Driver struct {
 	Rate                   int    // keys per second for checks and verification
 	// AcceptShrink allows a new copy of a source that has lost most of its keys.
 	AcceptShrink bool
-	Log          func(format string, args ...any)
+	// Log reports progress, and Alert what must be printed even without that.
+	Log, Alert func(format string, args ...any)
 	// Import applies a change of a user or setting to all servers of the target.
 	Import func(desired.Change) error
 
@@ -173,11 +174,12 @@ func (d *Driver) commit(ctx context.Context, change func(*State) error) (*State,
 	case <-ctx.Done():
 		return nil, context.Cause(ctx)
 	}
+	a := d.abandoned.Load()
 	s, err := d.Update(ctx, func(s *State) error {
 		if s.Driver != d.id {
 			return errReplaced
 		}
-		if a := d.abandoned.Load(); a != nil && a.request == s.Requests && s.Goal != "" {
+		if a != nil && a.request == s.Requests && s.Goal != "" {
 			s.Refusal = a.reason
 		}
 		err := change(s)
@@ -189,6 +191,7 @@ func (d *Driver) commit(ctx context.Context, change func(*State) error) (*State,
 	if err == nil {
 		d.state.Store(s)
 		d.pause.set(s.Due)
+		d.abandoned.CompareAndSwap(a, nil) // older versions reset [State.Requests], so its number can recur
 	} else if errors.Is(err, ErrNoMigration) {
 		d.pause.set(time.Time{})
 	}

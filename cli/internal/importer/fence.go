@@ -172,7 +172,7 @@ type warnings struct{ seen sync.Map }
 func (d *Driver) warn(format string, args ...any) {
 	text := fmt.Sprintf(format, args...)
 	if _, again := d.warnings.seen.LoadOrStore(text, nil); !again {
-		d.Log("Warning: %s", text)
+		d.Alert("Warning: %s", text)
 	}
 }
 

@@ -175,13 +175,18 @@ func (f *follower) sync(ctx context.Context, s *State, target *conn, at checkpoi
 		return err
 	}
 	pending := newQueue(maxQueuedBytes)
+	// A broken stream must not interrupt the load. The target would complete it without a checkpoint, take the copy for
+	// its own data, and keep a rescue file of it permanently.
+	loaded := make(chan struct{})
+	defer close(loaded)
+	failAfterLoad := func(err error) { <-loaded; fail(err) }
 	receive := func() {
 		for i, link := range links {
 			f.applied[i].Store(at.shards[i].offset)
 			stream := &splitter{r: timedReader{link, link.Reader()}, db: at.shards[i].db, inspect: f.witness.inspect}
-			tasks.Go(func() { fail(f.receive(ctx, i, stream, pending)) })
+			tasks.Go(func() { failAfterLoad(f.receive(ctx, i, stream, pending)) })
 			tasks.Go(func() {
-				fail(await(ctx, pollInterval, func() (bool, error) {
+				failAfterLoad(await(ctx, pollInterval, func() (bool, error) {
 					return false, link.write("REPLCONF", "ACK", strconv.FormatInt(f.applied[i].Load(), 10))
 				}))
 			})

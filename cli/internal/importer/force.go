@@ -14,6 +14,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/vedette-ha/vedette/internal/admin"
 	"github.com/vedette-ha/vedette/internal/cutover"
 	"github.com/vedette-ha/vedette/internal/info"
 	"github.com/vedette-ha/vedette/internal/platform/atomicfile"
@@ -64,8 +65,8 @@ func (d *Driver) Remember(s *State) {
 	if err == nil {
 		d.Log("The source's original settings are saved in %s.", path)
 	} else if !d.printedRecord.Swap(true) {
-		d.Log("Warning: cannot save the source's original settings (%v). Keep the next line for vedette migrate rollback --force --record FILE.", err)
-		d.Log("%s", text)
+		d.Alert("Warning: cannot save the source's original settings (%v). Keep the next line for vedette migrate rollback --force --record FILE.", err)
+		d.Alert("%s", text)
 	}
 }
 
@@ -102,7 +103,7 @@ func hasForcedKey(c *conn, s *State) bool {
 func (d *Driver) wasForced(ctx context.Context, s *State) bool {
 	if s.Fence == nil || s.Forced {
 		return false
-	} else if r, err := readRecord(d.recordPath(s.ID)); err == nil && r.State.Forced {
+	} else if d.forcedHere(s) {
 		return true
 	}
 	ctx, cancel := context.WithTimeout(ctx, slowVisit)
@@ -110,6 +111,18 @@ func (d *Driver) wasForced(ctx context.Context, s *State) bool {
 	var found atomic.Bool
 	_ = d.eachServer(ctx, s, nil, func(c *conn) error { found.CompareAndSwap(false, hasForcedKey(c, s)); return nil }) // fenceAgain checks again
 	return found.Load()
+}
+
+func (d *Driver) forcedHere(s *State) bool {
+	r, err := readRecord(d.recordPath(s.ID))
+	return err == nil && r.State.Forced
+}
+
+// NoteForced adds to s a rollback that was forced from this host while the target was down. s may be nil.
+func (d *Driver) NoteForced(s *State) {
+	if s != nil && s.Fence != nil && !s.Forced && d.forcedHere(s) {
+		_ = markForced(s)
+	}
 }
 
 // markForced is the transition of a forced rollback.
@@ -133,14 +146,33 @@ type Forced struct {
 	Problem      string `json:"problem,omitempty"`
 }
 
+// rejectsLogin reports whether the target has responded, and the credentials or TLS options do not suit it.
+func rejectsLogin(err error) bool {
+	unreachable, _ := errors.AsType[admin.UnreachableError](err)
+	return hasPrefix(err, "NOPERM") || isAccessError(err) || isAccessError(unreachable.Last)
+}
+
 // findRecord returns the state for a forced rollback. file may be empty.
 func (d *Driver) findRecord(ctx context.Context, file string) (*State, error) {
+	s, err := d.loadOrAbsent(ctx)
 	if file != "" {
 		r, err := readRecord(file)
+		if err == nil && s != nil && s.ID != r.State.ID {
+			return nil, fmt.Errorf("%s is the record of another migration than the target's", file)
+		}
 		return r.State, err
 	}
-	s, err := d.loadOrAbsent(ctx)
+	login := err
+	if s != nil {
+		probing, cancel := context.WithTimeout(ctx, dialTimeout)
+		defer cancel()
+		_, login = d.TargetClosed(probing)
+	}
 	switch saved := d.Saved(); {
+	case rejectsLogin(login):
+		d.Remember(s)
+		return nil, fmt.Errorf("the target is running, and would stay writable, because it rejects this command's options: %w. "+
+			"Correct them, or pass --record with the migration's file in %s to reopen the source anyway", login, d.StateDir)
 	case err != nil && saved == nil:
 		return nil, fmt.Errorf("%w. %s has no record of a cutover either. If there was one, use the host that ran it, or pass --record", err, d.StateDir)
 	case err != nil:

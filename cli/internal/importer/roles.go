@@ -50,7 +50,7 @@ func (d *Driver) currentMaster(ctx context.Context, s *State) (master string, er
 		return "", fmt.Errorf("the source's sentinels have promoted %s, which is not fenced: fail back to %s", master, s.Fence.Master)
 	case master != "":
 		return master, nil
-	case err != nil:
+	case err != nil && s.Goal == Rollback: // otherwise the source must keep following, and its fence be watched
 		return "", err
 	}
 	master = s.Fence.Master

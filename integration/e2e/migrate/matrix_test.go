@@ -257,20 +257,22 @@ func (s *scene) suffer(phase cutover.Phase, fault string, inject func(*scene)) {
 	if released := phase == cutover.Starting || strings.Contains(command, "abort"); source && target && !released && !strings.Contains(out, "both sides may be writable") {
 		t.Fatal("both sides are writable")
 	}
-	if status == 0 || !strings.Contains(command, "--force") {
-		s.checkData(source, status == 0 && phase.Rank() < cutover.Following.Rank(), fault == "failover")
+	if strings.Contains(command, "abort") { // applications stay on the source, which may still be starting
+		s.checkData(append(s.writer.ackedBy(false), "first"), s.servers, false)
+	} else if status == 0 || !strings.Contains(command, "--force") {
+		acked, side := append(s.writer.ackedBy(true), "first"), s.target.Servers
+		if fault != "failover" { // which may lose the source's own writes
+			acked = append(acked, s.writer.ackedBy(false)...)
+		}
+		if source {
+			side = s.servers
+		}
+		s.checkData(acked, side, status == 0 && phase.Rank() < cutover.Following.Rank())
 	}
 }
 
-// checkData checks that the side in use has each acknowledged write. A failover of the source may lose its own.
-func (s *scene) checkData(onSource, copied, failedOver bool) {
-	acked, side := append(s.writer.ackedBy(true), "first"), s.target.Servers
-	if !failedOver {
-		acked = append(acked, s.writer.ackedBy(false)...)
-	}
-	if onSource {
-		side = s.servers
-	}
+// checkData checks that a side, or else the copy, has each acknowledged write.
+func (s *scene) checkData(acked []string, side []*harness.Process, copied bool) {
 	var list harness.Reply
 	harness.Eventually(s.t, func() (err error) {
 		p := writable(side)
