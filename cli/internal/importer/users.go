@@ -80,7 +80,7 @@ func (b UserBaseline) reimports(source, target users) (changes []desired.Change)
 		switch {
 		case !u.Enabled:
 			if imported && existing.Enabled && before != digest(u) {
-				rules = []string{"off"}
+				rules = []string{"reset"} // "off" would leave open connections their permissions
 			}
 		case u.NoPass:
 			if imported && exists && before != digest(u) { // it keeps its passwords
@@ -123,7 +123,7 @@ func (b UserBaseline) differences(goal Goal, from, to users) (lines []string) {
 		side, command, known = "source", "Send each of its servers: ACL SETUSER", b.Target
 	}
 	for _, name := range userNames(from, to) {
-		u, v := from[name], to[name]
+		u, v, command := from[name], to[name], command
 		report := func(fault string, rules ...string) {
 			line := fmt.Sprintf("the user %s %s on the %s. %s", name, fault, side, command)
 			for _, word := range append([]string{name}, rules...) {
@@ -157,7 +157,8 @@ func (b UserBaseline) differences(goal Goal, from, to users) (lines []string) {
 			if lockedOut {
 				report("lacks a password", ">PASSWORD")
 			}
-			if len(extraHashes(v, u)) > ownPasswords {
+			if len(extraHashes(v, u)) > ownPasswords { // applications that have not moved may depend on it
+				command = "Keep it if any client still uses it. Otherwise " + strings.ToLower(command[:1]) + command[1:]
 				report("has an extra password, which may have been revoked,", "<OLD-PASSWORD")
 			}
 		}

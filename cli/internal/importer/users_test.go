@@ -32,13 +32,13 @@ func wantLines(t *testing.T, got []string, want ...string) {
 func TestUsersAtCutover(t *testing.T) {
 	b := newUserBaseline(usersOf("default on >old, admin on >a, app on >old ~*, gone on >g, wider on >w, dropped on >d"), usersOf("default on >own, admin on >own"))
 	source := usersOf("default on >new, admin on >a, app on >new ~*, late on >l, wider on >w +get, dropped on >d")
-	target := usersOf("default on >own >old, admin on >own, app on >old ~app:*, gone on >g, wider on >w")
-	wantLines(t, b.differences(Cutover, source, target), "another user admin", "app lacks", "app has an extra", "default lacks",
+	target := usersOf("default on >own >old, admin on >own, app on >old ~app:*, gone on >g ~* +@all, wider on >w")
+	wantLines(t, b.differences(Cutover, source, target), "another user admin", "app lacks", "Keep it if any client still uses it. Otherwise run: vedette user set app", "default lacks",
 		"default has an extra", "dropped is missing", "vedette user set gone off", "late is missing", "wider has outdated")
 	for _, c := range b.reimports(source, target) {
 		target[c.User] = target[c.User].With(c.Rules...)
 	}
-	want := usersOf("default on >own >old >new, admin on >own, app on >new ~app:*, gone off >g, late on >l, wider on >w +get")
+	want := usersOf("default on >own >old >new, admin on >own, app on >new ~app:*, gone reset, late on >l, wider on >w +get")
 	for _, name := range userNames(want, target) {
 		if got, want := strings.Join(target[name].Rules(), " "), strings.Join(want[name].Rules(), " "); got != want {
 			t.Errorf("%s: got %s, want %s", name, got, want)

@@ -32,6 +32,16 @@ func TestLongImportKeepsRestrictions(t *testing.T) {
 	}
 }
 
+func TestLongDeletedUserLosesOpenConnections(t *testing.T) {
+	set, source := startSides(t, "user reports on >secret ~* +@all")
+	set.MustTool(nil, "migrate", "run", source.Addr(), "--import-users", "--until", "verified")
+	c := harness.Dial(t, masterOf(set))
+	harness.Equal(t, c.Do("AUTH", "reports", "secret").Text, "OK")
+	want(t, source, "ACL DELUSER reports", "1")
+	set.MustTool(nil, "migrate", "cutover")
+	harness.Equal(t, strings.Fields(c.Do("GET", "a").Raw)[0], "-NOPERM")
+}
+
 // addKeys writes the given number of megabytes, as keys of 20 kB.
 func addKeys(t *testing.T, p *harness.Process, prefix string, megabytes int) {
 	c, value := harness.Dial(t, p), strings.Repeat("x", 20000)
