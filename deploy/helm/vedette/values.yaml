@@ -187,7 +187,7 @@ import:
   extraArgs: [] # more flags, such as --import-users; not --replace, which a later Job would repeat
   resources: # it queues up to 256 MiB of writes, and garbage collection can double that
     requests: {cpu: 100m, memory: 640Mi}
-  terminationGracePeriodSeconds: 10
+  terminationGracePeriodSeconds: 45 # to complete or undo a cutover
   nodeSelector: {}
   tolerations: []
   priorityClassName: ""
