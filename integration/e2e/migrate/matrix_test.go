@@ -100,6 +100,7 @@ type scene struct {
 	accept   []string // the options that its cutover needs
 	tool     *harness.RunningTool
 	writer   *writer
+	resting  string // the result of readRestingData before the migration
 	repair   func() // set by a fault that no command can work around
 }
 
@@ -126,8 +127,31 @@ func startScene(t *testing.T, kind string) *scene {
 		want(t, p, "CONFIG REWRITE", "OK")
 	}
 	want(t, s.servers[0], "RPUSH {b}log first", "1")
+	for write := range strings.SplitSeq(restingData, ",") {
+		_, err := harness.Query(s.servers[0], strings.Fields(write)...)
+		harness.Must(t, err)
+	}
+	var err error
+	s.resting, err = readRestingData(s.servers[0])
+	harness.Must(t, err)
 	s.target.Env = []string{"VEDETTE_SOURCE_USER=mover", "VEDETTE_SOURCE_PASSWORD=secret", "XDG_STATE_HOME=" + t.TempDir()}
 	return s
+}
+
+// restingData is written once, before the migration.
+const restingData = "SET {b}string v EXAT 4000000000,HSET {b}hash f v,SADD {b}set 1 2,ZADD {b}zset 1.5 m,XADD {b}stream 1-1 f v,XGROUP CREATE {b}stream g 0," +
+	"XREADGROUP GROUP g c STREAMS {b}stream >"
+
+// readRestingData uses ordinary commands, and shares nothing with vedette migrate verify.
+func readRestingData(p *harness.Process) (replies string, err error) {
+	for read := range strings.SplitSeq("GET {b}string,EXPIRETIME {b}string,HGETALL {b}hash,SMEMBERS {b}set,ZRANGE {b}zset 0 -1 WITHSCORES,XRANGE {b}stream - +,XPENDING {b}stream g", ",") {
+		r, err := harness.Query(p, strings.Fields(read)...)
+		if err != nil {
+			return "", err
+		}
+		replies += r.Raw
+	}
+	return replies, nil
 }
 
 func (s *scene) permit(rules string) {
@@ -274,6 +298,7 @@ func (s *scene) suffer(phase cutover.Phase, fault string, inject func(*scene)) {
 // checkData checks that a side, or else the copy, has each acknowledged write.
 func (s *scene) checkData(acked []string, side []*harness.Process, copied bool) {
 	var list harness.Reply
+	var resting string
 	harness.Eventually(s.t, func() (err error) {
 		p := writable(side)
 		if copied {
@@ -282,8 +307,12 @@ func (s *scene) checkData(acked []string, side []*harness.Process, copied bool) 
 		if err = expect(p != nil, "the side is no longer writable"); err == nil {
 			list, err = harness.Query(p, "LRANGE", "{b}log", "0", "-1")
 		}
+		if err == nil {
+			resting, err = readRestingData(p)
+		}
 		return err
 	})
+	harness.Equal(s.t, resting, s.resting)
 	if lost := harness.Difference(acked, list.Strings()); len(lost) > 0 {
 		s.t.Errorf("acknowledged writes are missing: %v", lost)
 	}
