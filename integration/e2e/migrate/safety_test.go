@@ -146,7 +146,7 @@ func TestLongForcedRollbackOutlastsTarget(t *testing.T) {
 	awaitExit(t, run, 3, "The rollback was forced")
 	want(t, masterOf(s.target), "DEL nothing", "READONLY A migration")
 	harness.Equal(t, source.Do("INCR", "n").Text, "3")
-	harness.Equal(t, source.Do("DBSIZE").Text, "2")
+	harness.Equal(t, len(source.Do("KEYS", "vedette-migrate-*").Elems), 0)
 }
 
 // An operator ends an outage by hand, and a driver returns later.
