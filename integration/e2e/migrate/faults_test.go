@@ -10,8 +10,13 @@ import (
 
 // startSides starts a target, and a source with the key a.
 func startSides(t *testing.T, sourceLines ...string) (*harness.Set, *harness.Process) {
-	harness.NeedLong(t)
 	needAll(t)
+	return startSampledSides(t, sourceLines...)
+}
+
+// startSampledSides is startSides for the tests that make test-long runs too.
+func startSampledSides(t *testing.T, sourceLines ...string) (*harness.Set, *harness.Process) {
+	harness.NeedLong(t)
 	harness.Parallel(t)
 	set, source := harness.StartSet(t), startSource(t, sourceLines...)
 	want(t, source, "SET a 1", "OK")
@@ -48,6 +53,7 @@ func TestLongCutoverFromFullDisk(t *testing.T) {
 	want(t, source, "PING", "MISCONF")
 	awaitExit(t, set.StartTool("migrate", "run", source.Addr(), "--until", "cutover"), 0, "The target takes writes")
 	want(t, source, "CONFIG SET stop-writes-on-bgsave-error no", "OK")
+	want(t, source, "REPLICAOF NO ONE", "OK") // it may have begun to follow the target, which would hide the fence
 	want(t, source, "DEL a", "NOREPLICAS")
 }
 

@@ -11,7 +11,7 @@ import (
 )
 
 func TestLongImportKeepsRestrictions(t *testing.T) {
-	set, source := startSides(t, `rename-command FLUSHDB ""`, "user mover on >secret ~* &* +@all")
+	set, source := startSampledSides(t, `rename-command FLUSHDB ""`, "user mover on >secret ~* &* +@all")
 	want(t, source, "ACL SETUSER default reset on >reader ~cache:* +@read", "OK")
 	set.Env = []string{"VEDETTE_SOURCE_USER=mover", "VEDETTE_SOURCE_PASSWORD=secret"}
 	run := []string{"migrate", "run", source.Addr(), "--import-users", "--until", "cutover"}

@@ -79,7 +79,7 @@ func keepWriting(t *testing.T, p *harness.Process, command ...string) (stop func
 func TestLongManagedSource(t *testing.T) {
 	for method, line := range map[string]string{"scan": `rename-command PSYNC ""`, "stream": ""} {
 		t.Run(method, func(t *testing.T) {
-			set, source := startSides(t, `rename-command CONFIG ""`, line)
+			set, source := startSampledSides(t, `rename-command CONFIG ""`, line)
 			want(t, source, "MOVE a 3", "1")
 			want(t, source, "SADD members x", "1")
 			run := []string{"migrate", "run", startServerless(t, source), "--writes-stopped", "--no-rollback", "--replace", "--until"}
@@ -104,7 +104,7 @@ func TestLongCutoverTriesEverythingFirst(t *testing.T) {
 	cutover := s.target.StartTool("migrate", "cutover")
 	awaitExit(t, cutover, 2, s.sentinel.Addr())
 	harness.Equal(t, strings.Contains(cutover.Out.String(), "fence is lifted"), false)
-	want(t, s.servers[0], "DBSIZE", "1")
+	harness.Equal(t, len(harness.Dial(t, s.servers[0]).Do("KEYS", "vedette-migrate-*").Elems), 0)
 	s.target.MustTool(nil, "migrate", "abort")
 }
 
