@@ -279,7 +279,7 @@ func (p *serverParser) resources(f Field) {
 		p.CgroupLimit, p.ReportsCgroup = count(value), true
 	case "vedette_cgroup_memory_shared":
 		p.CgroupShared = value == "1"
-	case "vedette_maxmemory_auto":
+	case "vedette_auto_limit_servers":
 		p.MaxmemoryAuto = count(value)
 	case "maxmemory_policy":
 		p.Policy = value

@@ -115,7 +115,7 @@ func (m *Use) AppendInfo(b []byte, cfg *config.Config) []byte {
 		b = info.Append(b, "vedette_cgroup_memory_limit", m.Cgroup.Bytes, "vedette_cgroup_memory_shared", bit.Of(m.Cgroup.Shared))
 	}
 	if cfg.MaxMemoryAuto > 0 {
-		b = info.Append(b, "vedette_maxmemory_auto", cfg.MaxMemoryAuto)
+		b = info.Append(b, "vedette_auto_limit_servers", cfg.MaxMemoryAuto)
 	}
 	return b
 }

@@ -13,7 +13,7 @@ func (s *fakeServer) memoryInfo() string {
 	case s.settings["maxmemory"] != "0":
 		return "role:master\r\nmaxmemory:" + s.settings["maxmemory"]
 	}
-	return fmt.Sprint("role:master\r\nvedette_maxmemory_auto:2\r\ntotal_system_memory:8000000000\r\nvedette_cgroup_memory_limit:", s.cgroupLimit)
+	return fmt.Sprint("role:master\r\nvedette_auto_limit_servers:2\r\ntotal_system_memory:8000000000\r\nvedette_cgroup_memory_limit:", s.cgroupLimit)
 }
 
 func TestLeaderDerivesMaxmemoryOnce(t *testing.T) {
