@@ -128,3 +128,16 @@ func TestLongOlderGoRedis(t *testing.T) {
 		}
 	}
 }
+
+func TestReplyVersionPage(t *testing.T) {
+	harness.Parallel(t)
+	set := harness.StartSet(t, harness.Plain)
+	for line := range strings.Lines(harness.CodeOf(t, "reference/reply-version.md", "", "sh")[0]) {
+		command, _, _ := strings.Cut(line, "#")
+		args := strings.Fields(command)[1:]
+		set.MustTool(nil, args...)
+		for _, p := range set.Servers {
+			harness.Equal(t, harness.Dial(t, p).Do("CONFIG", "GET", "reply-version").Elems[1].Text, args[len(args)-1])
+		}
+	}
+}
