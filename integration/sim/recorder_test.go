@@ -51,20 +51,38 @@ const pollInterval = 50 * time.Millisecond
 
 // poll asks a sentinel for the master until ctx ends.
 func (r *eventRecorder) poll(ctx context.Context, s *sentinelNode, a *testClient) {
-	last := uint64(0)
+	last, atRestart := uint64(0), ""
 	starts := s.log.startCount()
 	for ctx.Err() == nil {
 		if m, err := a.master(ctx, s); err == nil {
 			if now := s.log.startCount(); now != starts {
-				starts, last = now, 0
+				starts, last, atRestart = now, 0, m["config-epoch"]
 			}
-			last = r.recordReply(s, m, last)
+			if epoch := r.recordReply(s, m, last); m["config-epoch"] != atRestart || !r.isTentative(m) {
+				last = epoch
+			}
 		}
 		select {
 		case <-time.After(time.Duration(r.interval.Load())):
 		case <-ctx.Done():
 		}
 	}
+}
+
+// isTentative reports whether the master in m has been promoted, but no sentinel has published the switch. A restarted
+// sentinel may report it from a Raft entry that the next leader discards; see failover/tentative.go.
+func (r *eventRecorder) isTentative(m map[string]string) (tentative bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, e := range r.events {
+		switch {
+		case strings.HasPrefix(e.text, "+promoted-slave slave "+m["ip"]+":"+m["port"]+" "):
+			tentative = true
+		case strings.HasPrefix(e.text, "+switch-master "):
+			tentative = false
+		}
+	}
+	return tentative
 }
 
 // recordReply checks a SENTINEL MASTER reply: the config-epoch never decreases within one process, and
