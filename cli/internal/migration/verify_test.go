@@ -51,7 +51,7 @@ func TestVerifyAcrossImplementations(t *testing.T) {
 	loop := strings.ReplaceAll("for i=1,1200 do redis.call('RPUSH','list',i) redis.call('SADD','set','m'..i) redis.call('HSET','hash',i,i) "+
 		"redis.call('ZADD','zset',i/10,i) redis.call('XADD','stream',i..'-0','f',i) redis.call('PFADD','hll',i) end", " ", "·")
 	a, b := redistest.Start(t, "--hll-sparse-max-bytes", "0"), vedettetest.Start(t).Addr()
-	wantDifferences(t, a, b, "EVAL "+loop+" 0; SETRANGE big 600000 x; MSET gone 1 type 1 ttl 1 same 1; SET later 1 EX 1000; "+
+	wantDifferences(t, a, b, "EVAL "+loop+" 0; SETRANGE big 600000 x; MSET gone 1 type 1 ttl 1 same 1; SET later 1 EXAT 4000000000; "+
 		"XADD pending 1-1 f v; XGROUP CREATE pending g 0; XREADGROUP GROUP g c STREAMS pending >; SELECT 5; SET other 1",
 		map[string]string{
 			"list": "LSET list 1100 x", "set": "SREM set m7", "hash": "HSET hash 9 x", "zset": "ZINCRBY zset 0.001 1100",
