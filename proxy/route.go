@@ -20,6 +20,7 @@ type route struct {
 	draining       bool // a planned failover is running, so new requests are held
 	planned        bool // master was promoted by a planned failover
 	lossless       bool // the planned failover that has just ended is proven to have lost no write
+	drainTimedOut  bool // that failover has switched the master without waiting for all proxies
 
 	identity session.Master // tells the master from another process at its address
 
@@ -62,6 +63,9 @@ func (l *eventLoop) setRoute(r route) {
 		}
 		if old.draining && r.lossless {
 			c.session.WritesSurvived()
+		}
+		if old.draining && !r.draining && (r.drainTimedOut || c.waiting) {
+			session.DrainTimedOut(c.session)
 		}
 		if r.switchesAsPlanned(&old) && !l.readOnly {
 			c.session.NotePlannedFailover()

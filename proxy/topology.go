@@ -39,8 +39,9 @@ type topology struct {
 	// problem field.
 	reports map[string]report
 
-	drainedFrom discovery.Config // the master when the current planned failover began
-	lossless    bool             // the latest report ended a planned failover that provably lost no write
+	drainedFrom   discovery.Config // the master when the current planned failover began
+	lossless      bool             // the latest report ended a planned failover that provably lost no write
+	drainTimedOut bool             // the latest report ended one that did not wait for all proxies
 }
 
 func newTopology(seeds []string) *topology {
@@ -69,6 +70,7 @@ func (t *topology) observe(now time.Time, addr string, r report) {
 	o := r.order
 	t.lossless = wasDraining && !t.draining() && o.Lossless && o.ID == previous.order.ID &&
 		o.FromEpoch == t.drainedFrom.Epoch && o.ToEpoch == t.master().Epoch
+	t.drainTimedOut = wasDraining && !t.draining() && t.master().Addr != t.drainedFrom.Addr && (o.TimedOut || o.ID != previous.order.ID)
 }
 
 // problem returns why the sentinel at addr is not used, or "".
@@ -150,7 +152,8 @@ func (t *topology) identity() session.Master {
 // route returns the route of the main port.
 func (t *topology) route() route {
 	if master := t.master(); master.Addr != "" {
-		r := route{master: master.Addr, servers: []string{master.Addr}, draining: t.draining(), lossless: t.lossless, identity: t.identity()}
+		r := route{master: master.Addr, servers: []string{master.Addr}, draining: t.draining(), lossless: t.lossless,
+			drainTimedOut: t.drainTimedOut, identity: t.identity()}
 		for _, s := range t.current() {
 			r.busy, r.planned = r.busy || s.busy, r.planned || s.order.PlannedEpoch != 0 && s.order.PlannedEpoch == master.Epoch
 			// A master that has been failing for longer evidently cannot be replaced.

@@ -21,7 +21,7 @@ func (n *Node) durableOffset() Offset {
 	switch synced, complete := n.opt.AOFOffset(); {
 	case !complete:
 		return 0
-	case synced < n.stream.written:
+	case synced < max(n.stream.written, n.stream.mustSync):
 		return synced
 	}
 	return end // the rest of the stream contains no writes

@@ -48,6 +48,19 @@ type seek struct {
 // change of the dataset. fn must read its cursors to the end. They move with the stream.
 func (s *Stream) OnSeek(fn func(to Offset, db int)) { s.onSeek = fn }
 
+// OnJump registers fn to be called after the stream has moved other than by appending: in a seek, a full sync or a
+// restore. rewound means that it has only discarded its last bytes.
+func (s *Stream) OnJump(fn func(rewound bool)) { s.onJump = fn }
+
+func (s *Stream) jumped(rewound bool) {
+	if s.mustSync = min(s.mustSync, s.ring.end); !rewound {
+		s.mustSync = 0
+	}
+	if s.onJump != nil {
+		s.onJump(rewound)
+	}
+}
+
 // PinNext records that the next command changes replicated state, even if it does not count as a write.
 func (s *Stream) PinNext() { s.seeks.pinsNext = true }
 
@@ -146,4 +159,5 @@ func (s *Stream) seek(p *seek) {
 	s.large = s.large[:len(s.large)-len(s.large.after(Offset(shared)))]
 	s.tail.from, s.endsWithControl = min(s.tail.from, p.to), false
 	s.db, s.seeks.selected = p.db, selection{p.db, p.to + 1} // p.to may be a fork point; see selectionFromHere
+	s.jumped(Offset(shared) == p.to)
 }

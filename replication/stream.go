@@ -32,7 +32,9 @@ type Stream struct {
 	controlStart    Offset        // start of the trailing PING and GETACK commands; see payloadEnd
 	endsWithControl bool          // the stream ends with a PING or GETACK
 	written         Offset        // offset after the last command that changed data
-	db              int           // database of the last SELECT in the stream; -1 unknown
+	mustSync        Offset        // offset after the last command for which SyncNext was called
+	syncsNext       bool
+	db              int // database of the last SELECT in the stream; -1 unknown
 
 	// estimated is the replication ID given to data that was loaded from disk without an exact offset.
 	// See RestoreAtLeast.
@@ -44,6 +46,7 @@ type Stream struct {
 	newID     func() ReplID
 	onFraming func(at Offset, n int)
 	onSeek    func(to Offset, db int)
+	onJump    func(rewound bool)
 }
 
 // OnFraming registers fn to be called with the offset and length of each PING and GETACK that this
@@ -109,6 +112,7 @@ func (s *Stream) restartAt(at Offset) {
 	s.ring.reset(at)
 	s.retention.clear()
 	s.seeks = seekState{selected: selection{-1, at}, gap: gap{span{at, at}, -1}}
+	s.jumped(false)
 }
 
 // Append copies p verbatim into the stream. p holds encoded commands or bytes forwarded from the
@@ -127,10 +131,17 @@ func (s *Stream) endCommand(changesData bool) {
 	if changesData {
 		s.written = s.ring.end
 	}
+	if s.syncsNext {
+		s.mustSync, s.syncsNext = s.ring.end, false
+	}
 	if s.seeks.pinsNext {
 		s.seeks.pinned, s.seeks.pinsNext = s.ring.end, false
 	}
 }
+
+// SyncNext makes a replica that acknowledges only fsynced writes treat the next command or transaction likewise,
+// even if it changes no data.
+func (s *Stream) SyncNext() { s.syncsNext = true }
 
 // Written returns the offset after the last bytes that change data.
 func (s *Stream) Written() Offset { return s.written }

@@ -40,7 +40,8 @@ type proxyDrain struct {
 	links         *nodeLinks // monitoring links to the old master
 	clientCommand string     // the old master's name for CLIENT, which may be renamed
 
-	conn *client.Conn // to the old master; opened by unblock
+	conn     *client.Conn // to the old master; opened by unblock
+	complete bool         // no wait has timed out
 }
 
 // withDrainedProxies calls start, which starts a failover, and tells it whether the master has proxies to
@@ -73,13 +74,14 @@ func (d *proxyDrain) run(ctx context.Context) {
 	}
 	began := time.Now()
 	d.s.subscribers.publish(proxymsg.DrainChannel, d.name)
-	quiet := d.awaitQuiet(ctx)
+	quiet, followed := d.awaitQuiet(ctx), false
 	if d.s.do(ctx, release) == nil && d.await(ctx, drainSwitchWait, d.decided) {
-		d.await(ctx, drainWait, d.followed)
+		followed = d.await(ctx, drainWait, d.followed)
 	}
+	d.complete = quiet && followed
 	_ = d.s.do(ctx, d.end) // during a shutdown, the proxies end the drain themselves
 	d.s.subscribers.publish(proxymsg.DrainChannel, d.name)
-	d.s.log.Info().Str("master", d.name).Bool("complete", quiet).Int64("ms", time.Since(began).Milliseconds()).Msg("proxy drain ended")
+	d.s.log.Info().Str("master", d.name).Bool("complete", d.complete).Int64("ms", time.Since(began).Milliseconds()).Msg("proxy drain ended")
 }
 
 // check calls f on the event loop. It returns a channel that is closed by the next heartbeat or commit for
@@ -226,7 +228,7 @@ func (d *proxyDrain) followed(lp *loop, m *failover.Master) bool {
 
 func (d *proxyDrain) end(lp *loop) {
 	order, state := &d.group.Order, lp.m.Agreed()
-	order.Active = false
+	order.Active, order.TimedOut = false, !d.complete
 	m := state.Master(d.name)
 	if m == nil || m.Addr == d.old {
 		return

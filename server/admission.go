@@ -140,9 +140,13 @@ func (c *session) checkAccess(cmd *command.Command, args [][]byte) error {
 }
 
 func (c *session) describeCommand(cmd *command.Command, args [][]byte, retried bool) admission.Command {
+	hello := cmd.Name == "PUBLISH" && len(args) == 3 && string(args[1]) == frontend.HelloChannel
+	// A message that waits for the in-sync replicas is refused where they cannot confirm it; see publish.
+	const publishes = command.PubSub | command.MayReplicate
+	awaited := c.effectiveFlags(cmd)&publishes == publishes && c.srv.proxies.InUse() && !hello && !c.sentinel
 	return admission.Command{
-		Spec: &cmd.Spec, Flags: c.effectiveFlags(cmd), Lacks: c.missingFlags(cmd), AccessesKeys: c.accessesKeys(cmd),
-		Hello:  cmd.Name == "PUBLISH" && len(args) == 3 && string(args[1]) == frontend.HelloChannel,
+		Spec: &cmd.Spec, Flags: c.effectiveFlags(cmd), Lacks: c.missingFlags(cmd), AccessesKeys: c.accessesKeys(cmd) || awaited,
+		Hello:  hello,
 		Probe:  cmd.Name == "PING" && len(args) == 2 && c.isProbe(args[1]) && c.srv.refusal(admission.Probe) == nil,
 		Queued: c.multi != nil && !runsInMulti(cmd), Retried: retried,
 		FromMaster: c.class == classMaster, FromReplica: c.class == classReplica, FromSentinel: c.sentinel, Control: c.control,

@@ -124,7 +124,7 @@ func (c *session) Interrupt(err error) bool {
 
 func (c *session) Status() clients.Status {
 	s := clients.Status{
-		ID: c.id, Type: clients.Normal, Conn: c.conn, Attrs: &c.attrs, User: c.user, Subscriptions: &c.subs, Tracking: &c.tracks,
+		ID: c.id, Type: clients.Normal, Conn: c.conn, Attrs: &c.attrs, User: c.user, Subscriptions: &c.subs.Subscriptions, Tracking: &c.tracks,
 		LastCommand: c.lastCmd, Created: c.created, LastActive: c.lastActive, DB: c.ctx.DBIndex, Watches: c.watches.Len(), Queued: -1,
 		Authenticated: c.authSatisfied(), RESP3: c.out.RESP3, Monitor: c.monitor, ReadsReplica: c.cluster.ReadsReplica,
 		NoTouch: c.ctx.NoTouch, WatchFailed: c.watches.Failed(), Blocked: c.isBlocked(), HasTimeout: c.awaitsReply() && c.blocked.timer != nil,

@@ -38,6 +38,7 @@ func (s *Server) cron() {
 	s.sessions.Sweep((*session).checkLimits)
 	s.expireReserve()
 	s.proxies.Sweep()
+	s.pubsub.history.Cron()
 	s.tracker.Limit()
 	s.stats.SampleRates(s.loop.TurnWall, s.loop.Poller.Loads())
 	if s.allows(admission.Snapshot) {

@@ -23,7 +23,7 @@ type effects struct {
 	// owner is the proxied session, if any, whose replies are replicated with the effects as a receipt.
 	// See package resume.
 	owner *session
-	wrote bool // owner has changed data, even if there is no replica or AOF
+	wrote bool // owner has changed data or published, even if there is no replica or AOF
 }
 
 // propagationTarget is a bit set of the destinations of a write. Scripts choose it with redis.set_repl.
@@ -186,6 +186,9 @@ func (s *Server) flushEffects() bool {
 	e.aofOnly = nil
 	e.count, e.changes = 0, false
 	e.stream.buf.Reset()
+	if !s.isReplica() {
+		s.pubsub.history.Commit()
+	}
 	return stream.Offset() > from
 }
 

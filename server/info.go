@@ -214,5 +214,8 @@ func (s *Server) infoReplication(b []byte) []byte {
 	if b = s.appendThrottleInfo(b); s.noLoss.IsMaster() {
 		b = s.held.appendInfo(b)
 	}
-	return s.appendLineageInfo(s.appendTunnelInfo(s.proxies.AppendInfo(b)))
+	if b = s.proxies.AppendInfo(b); s.proxies.InUse() {
+		b = s.pubsub.history.AppendInfo(b)
+	}
+	return s.appendLineageInfo(s.appendTunnelInfo(b))
 }

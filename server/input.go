@@ -187,8 +187,8 @@ func (c *session) execute(buf []byte) (used int) {
 			c.runLarge(args, buf[used:], n)
 		} else if len(args) > 0 {
 			c.run(args)
-		} else if c.resumable != nil && c.srv.proxies.ApplyMarker(c.resumable, buf[used:used+n]) {
-			c.resumable, c.pipelining = nil, false
+		} else {
+			proxyConn{c}.applyMarker(buf[used : used+n])
 		}
 		if c.isBlocked() && c.blocked.kind == blockedPaused {
 			return used // the command is parsed again when the pause ends

@@ -29,7 +29,7 @@ func (s *Server) measureMemory() *memory.Use {
 // overhead. The counters are maintained incrementally, so it is cheap enough to call for every command.
 func (s *Server) usedMemory() int64 {
 	return s.space.Used() + s.buffers.Total() + s.tracker.Memory() + s.repl.Stream().Memory() + s.code.Memory() + s.indexes.Memory() +
-		s.proxies.TableMemory() + memory.Startup
+		s.proxies.TableMemory() + s.pubsub.history.Memory() + memory.Startup
 }
 
 // footprint returns the keyspace statistics, including search index memory, for GC tuning.
@@ -41,9 +41,9 @@ func (s *Server) footprint() keyspace.Stats {
 }
 
 // notCounted returns the part of usedMemory that is exempt from maxmemory: pending replica output, which
-// evicting keys would only increase, and the receipts of proxy sessions, which have their own limit.
+// evicting keys would only increase, and the receipts and messages kept for proxies, which have their own limits.
 func (s *Server) notCounted() int64 {
-	return s.buffers.Replicas() + max(s.repl.Stream().Memory()-s.repl.Stream().Size(), 0) + s.proxies.ReceiptMemory()
+	return s.buffers.Replicas() + max(s.repl.Stream().Memory()-s.repl.Stream().Size(), 0) + s.proxies.ReceiptMemory() + s.pubsub.history.Memory()
 }
 
 // replicationMemory returns the bytes used by replica sessions and by the backlog. If there are

@@ -73,6 +73,7 @@ func (h replicatorHost) Deposed() {
 func (s *Server) cmdNoLoss(ctx *command.Ctx) error {
 	led := s.noLoss.IsMaster()
 	err := s.replicator.NoLoss(ctx)
+	s.pubsub.history.Checkpoint() // a new member of the in-sync set has only recent messages
 	if s.noLoss.IsMaster() && !led {
 		s.held.promoter = sessionOf(ctx)
 	}

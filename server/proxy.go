@@ -31,11 +31,37 @@ func (h proxyHost) Announce(message []byte) {
 	s.effects.changes = changes
 }
 
-// proxyConn adapts a session to proxied.Conn.
+// proxyConn adapts a session to proxied.Conn and replay.Conn.
 type proxyConn struct{ c *session }
 
 func (p proxyConn) RunsScript() bool { return p.c == p.c.srv.scripts.run.client }
 func (p proxyConn) Close()           { p.c.close(disconnect.PeerHangup) }
+
+func (p proxyConn) Push(note string, m *frontend.Message) { pushMessage(p.c, note, m) }
+
+// applyMarker handles a line that the request parser has skipped, which may be a [resume.Marker].
+func (p proxyConn) applyMarker(line []byte) {
+	c, s := p.c, p.c.srv
+	if c.resumable != nil && s.proxies.ApplyMarker(c.resumable, line) {
+		c.resumable, c.pipelining = nil, false
+		s.pubsub.history.Untrack(&c.subs)
+	} else if resume.WantsNotes(line) && c.class == classNormal {
+		c.subs.Track(p)
+	}
+}
+
+// PROXY.ATTACH client-address REPLAY position subscriptions
+//
+// Once the connection has that many subscriptions, it gets their messages after the position.
+func (p proxyConn) expectReplay(ctx *command.Ctx) error {
+	from, ok1 := resume.ParsePosition(ctx.Args[3])
+	n, ok2 := resp.ParseInt(ctx.Args[4])
+	if !ok1 || !ok2 || n < 1 || p.c.class != classNormal || !p.c.srv.pubsub.history.Expect(&p.c.subs, from, int(n)) {
+		return resp.ErrSyntax
+	}
+	ctx.Out.Status("OK")
+	return nil
+}
 
 var errProxyCluster = resp.NewError("ERR The proxy does not support Redis Cluster. Connect with a cluster client")
 
@@ -63,6 +89,8 @@ func (s *Server) cmdProxyAttach(ctx *command.Ctx) error {
 		return frontend.ErrProtected
 	case !c.authSatisfied():
 		return resp.ErrNoAuth
+	case err == nil && len(ctx.Args) == 5 && resp.Is(ctx.Args[2], "REPLAY"):
+		return proxyConn{c}.expectReplay(ctx)
 	case err != nil, len(ctx.Args) != 2 && len(ctx.Args) != 6, c.resumable != nil, c.class != classNormal:
 		return resp.ErrSyntax
 	case len(ctx.Args) == 2:
@@ -212,14 +240,15 @@ func (s *Server) callResumable(c *session, cmd *command.Command, args [][]byte, 
 	return deferFlush
 }
 
-// isPlainWrite reports whether cmd only modifies keys, and so does not depend on earlier effects having
+// isPlainWrite reports whether cmd only modifies keys or publishes, and so does not depend on earlier effects having
 // reached the replication stream.
 func isPlainWrite(cmd *command.Command) bool {
 	return cmd.Has(command.Write) && !cmd.Has(frontend.Blocking) && cmd.Added == nil &&
-		(cmd.Has(command.Fast) || cmd.Name == "SET" || cmd.Name == "DEL" || cmd.Name == "SETEX" || cmd.Name == "MSET")
+		(cmd.Has(command.Fast) || cmd.Name == "SET" || cmd.Name == "DEL" || cmd.Name == "SETEX" || cmd.Name == "MSET") ||
+		cmd.Name == "PUBLISH" || cmd.Name == "SPUBLISH"
 }
 
-// flushWithReceipt propagates the pending commands of a proxy session. If they change data, the
+// flushWithReceipt propagates the pending commands of a proxy session. If they change data or publish, the
 // session's unacknowledged replies (its receipt) are propagated in the same transaction.
 func (s *Server) flushWithReceipt() bool {
 	e := &s.effects

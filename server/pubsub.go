@@ -1,19 +1,37 @@
 package server
 
 import (
+	"strings"
+
 	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/internal/frontend/tracking"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/command"
 	"github.com/vedette-ha/vedette/server/internal/admission"
 	"github.com/vedette-ha/vedette/server/internal/disconnect"
+	"github.com/vedette-ha/vedette/server/internal/pubsub"
+	"github.com/vedette-ha/vedette/server/internal/replay"
 )
+
+// messaging is the server's Pub/Sub state.
+type messaging struct {
+	*pubsub.Broker[*session]
+	history *replay.History
+}
+
+func newMessaging(s *Server) messaging {
+	m := messaging{pubsub.New(pubsubHost{s}, (*session).deliver), replay.New(s.repl, &s.loop)}
+	m.Notify = func(channel, text []byte) {
+		m.history.Notify(replay.Message{Channel: channel, Text: text}, func() { m.Publish(channel, text) })
+	}
+	return m
+}
 
 // pubsubHost adapts the server to pubsub.Host.
 type pubsubHost struct{ s *Server }
 
 func (pubsubHost) Client(ctx *command.Ctx) *session                 { return sessionOf(ctx) }
-func (pubsubHost) Subscriptions(c *session) *frontend.Subscriptions { return &c.subs }
+func (pubsubHost) Subscriptions(c *session) *frontend.Subscriptions { return &c.subs.Subscriptions }
 
 func (pubsubHost) MaySubscribe(c *session, t frontend.Topic) bool {
 	return !c.deniesBlocking() && !(c.inExec && t == frontend.Shards)
@@ -26,17 +44,27 @@ func (h pubsubHost) Push(c *session, write func(*resp.Writer)) {
 }
 
 // Changed moves a session between the normal and the Pub/Sub output limits.
-func (pubsubHost) Changed(c *session) {
+func (h pubsubHost) Changed(c *session) {
 	switch {
 	case c.class == classNormal && c.subs.Count() > 0:
 		c.class = classPubSub
 	case c.class == classPubSub && c.subs.Count() == 0:
 		c.class = classNormal
 	}
+	h.s.pubsub.history.Changed(&c.subs)
 }
 
 func (s *Server) pubsubCommands() []command.Row {
-	return append(s.pubsub.Commands(), command.Row{Name: "PUBLISH", Run: s.cmdPublish}, command.Row{Name: "SPUBLISH", Run: s.cmdSPublish})
+	rows := s.pubsub.Commands()
+	for i, row := range rows {
+		if strings.HasSuffix(row.Name, "SUBSCRIBE") {
+			rows[i].Run = func(ctx *command.Ctx) error {
+				s.pubsub.history.Changing(&sessionOf(ctx).subs, ctx.Args[1:], ctx.Out)
+				return row.Run(ctx)
+			}
+		}
+	}
+	return append(rows, command.Row{Name: "PUBLISH", Run: s.cmdPublish}, command.Row{Name: "SPUBLISH", Run: s.cmdSPublish})
 }
 
 // PUBLISH channel message
@@ -49,7 +77,7 @@ func (s *Server) cmdPublish(ctx *command.Ctx) error {
 			s.cluster.HearHello(ctx.Args[2])
 		}
 	}
-	n := s.pubsub.Publish(ctx.Args[1], ctx.Args[2])
+	n := publish(sessionOf(ctx).client(), replay.Message{Channel: ctx.Args[1], Text: ctx.Args[2]}, hello)
 	if !hello || s.allows(admission.Notice) {
 		s.forwardPublish(ctx, false)
 	}
@@ -59,10 +87,37 @@ func (s *Server) cmdPublish(ctx *command.Ctx) error {
 
 // SPUBLISH shardchannel message
 func (s *Server) cmdSPublish(ctx *command.Ctx) error {
-	n := s.pubsub.PublishShard(ctx.Args[1], ctx.Args[2])
+	n := publish(sessionOf(ctx).client(), replay.Message{Channel: ctx.Args[1], Text: ctx.Args[2], Sharded: true}, false)
 	s.forwardPublish(ctx, true)
 	ctx.Out.Int(int64(n))
 	return nil
+}
+
+// publish delivers c's message to this server's subscribers, and returns the number of deliveries.
+//
+// While proxies are in use, a replicated message is kept for subscribers that resume. In no-loss mode its publisher
+// then waits like a writer, so that the next master has it too. The deliveries do not wait.
+func publish(c *session, m replay.Message, hello bool) (n int) {
+	s := c.srv
+	deliver := func() {
+		if m.Sharded {
+			n = s.pubsub.PublishShard(m.Channel, m.Text)
+		} else {
+			n = s.pubsub.Publish(m.Channel, m.Text)
+		}
+	}
+	// A receipt keeps the proxy from repeating the message. It is a write, which some states forbid.
+	if s.effects.owner != nil && !hello && s.conditions(1<<admission.Importing|1<<admission.DiskFailed) == 0 {
+		s.effects.wrote = true
+	}
+	replicated := c == s.master || s.propagating() && s.effects.excluded&toReplicas == 0
+	if hello || !replicated || s.cluster != nil {
+		deliver()
+		return n
+	}
+	s.pubsub.history.Publish(m, s.proxies.InUse(), deliver)
+	c.accessedKeys = c.accessedKeys || s.noLoss.IsMaster() && s.proxies.InUse()
+	return n
 }
 
 // forwardPublish forwards a PUBLISH or SPUBLISH to the replicas or, in cluster mode, over the cluster
@@ -99,11 +154,20 @@ func (c *session) EndPush(o *resp.Writer) {
 // deliver appends a message to a subscriber's output. Publishers never block; a slow subscriber
 // eventually hits its output limit.
 func (c *session) deliver(m frontend.Message) {
+	if note, ok := c.srv.pubsub.history.Admit(&c.subs); ok {
+		pushMessage(c, note, &m)
+	}
+}
+
+// pushMessage sends c a note for its proxy, which may be empty, and then m, which may be nil.
+func pushMessage(c *session, note string, m *frontend.Message) {
 	if c.closeASAP != disconnect.None || c.closeAfterReply != disconnect.None {
 		return
 	}
 	o := c.BeginPush()
-	m.Write(o)
+	if o.Buf = append(o.Buf, note...); m != nil {
+		m.Write(o)
+	}
 	c.EndPush(o)
 }
 

@@ -96,6 +96,7 @@ func (c *session) streamed(p []byte, isCommand bool) {
 		s.aof.Applied(s.link.Offset(), p, framing || unknown)
 		noChange := framing || c.lastCmd != nil && (changesNoData(c.lastCmd) || c.multi == nil && c.ranTableMessage())
 		if s.link.Applied(p, c.ctx.DBIndex, c.multi != nil, noChange) {
+			s.pubsub.history.Commit()
 			s.wakeReplicas()
 		}
 		// Serve blocked clients last, so that their writes follow the master's command in the AOF.

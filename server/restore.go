@@ -48,7 +48,7 @@ func (h restoreHost) FailQueries(err error) {
 
 func (h restoreHost) DatasetMemory() int64 {
 	s := h.s
-	return s.usedMemory() - s.buffers.Total() - s.repl.Stream().Memory() - s.proxies.TableMemory()
+	return s.usedMemory() - s.buffers.Total() - s.repl.Stream().Memory() - s.proxies.TableMemory() - s.pubsub.history.Memory()
 }
 
 func (h restoreHost) Slots() *slot.Set {

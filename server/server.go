@@ -41,7 +41,6 @@ import (
 	"github.com/vedette-ha/vedette/server/internal/pauses"
 	"github.com/vedette-ha/vedette/server/internal/prefetch"
 	"github.com/vedette-ha/vedette/server/internal/proxied"
-	"github.com/vedette-ha/vedette/server/internal/pubsub"
 	"github.com/vedette-ha/vedette/server/internal/replicator"
 	"github.com/vedette-ha/vedette/server/internal/report"
 	"github.com/vedette-ha/vedette/server/internal/restore"
@@ -154,7 +153,7 @@ type Server struct {
 	halfClosed        sessionSet // closed once their output is sent, oldest first
 	closeQueue        []*session // closed at the end of the iteration
 	monitors          []*session
-	pubsub            *pubsub.Broker[*session]
+	pubsub            messaging
 	users             *acl.Users
 	authThrottle      acl.AuthThrottle
 	passwords         passwords.Watcher
@@ -299,7 +298,6 @@ func (s *Server) initComponents(o *Options) {
 	s.tracker = invalidation.New(s.cfg, &s.sessions.Map)
 	s.changeLog = changelog.New(s.cfg, &s.log, &s.loop)
 	s.paused = pauses.New(&s.loop, s.pauseEnded)
-	s.pubsub = pubsub.New(pubsubHost{s}, (*session).deliver)
 	s.proxies = proxied.New(proxyHost{s}, s.cfg, &s.loop)
 	s.space = keyspace.New(s.keyspaceOptions())
 	s.loads = loading.New(loadHost{s}, &s.log, &s.loop, s.space)
@@ -312,6 +310,7 @@ func (s *Server) initComponents(o *Options) {
 	s.evictor = eviction.New(deletionHost{s}, s.cfg, &s.loop, s.space, s.indexes, &s.stats)
 	s.code, s.scripts.customValues.Host = extensions.New(scriptHost{s}, s.cfg, &s.log, &s.loop), scriptHost{s}
 	s.initReplication()
+	s.pubsub = newMessaging(s)
 	s.node = node.New(nodeHost{s}, s.cfg, &s.log, &s.loop, s.space, s.repl)
 	s.shards = shards.New(s.cfg, &s.loop, s.space, s.node, s.transport.PeerDialer)
 	s.migrate = migrate.New(migrateHost{s}, &s.loop)

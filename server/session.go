@@ -19,6 +19,7 @@ import (
 	"github.com/vedette-ha/vedette/server/internal/disconnect"
 	"github.com/vedette-ha/vedette/server/internal/held"
 	"github.com/vedette-ha/vedette/server/internal/proxied"
+	"github.com/vedette-ha/vedette/server/internal/replay"
 	"github.com/vedette-ha/vedette/server/internal/watch"
 	"github.com/vedette-ha/vedette/server/node"
 )
@@ -96,7 +97,7 @@ type session struct {
 	execReplied      bool // EXEC already applied CLIENT REPLY to each reply
 	execAccessedKeys bool // the reply to the last EXEC depends on keys
 	watches          watch.Client
-	subs             frontend.Subscriptions
+	subs             replay.Subscriber
 	tracks           tracking.Mode
 	blocked          *blocked
 	retrying         *blocked // set while a blocked command is re-executed

@@ -1,6 +1,8 @@
 package frontend
 
 import (
+	"slices"
+
 	"github.com/vedette-ha/vedette/internal/acl"
 	"github.com/vedette-ha/vedette/internal/ordered"
 	"github.com/vedette-ha/vedette/internal/resp"
@@ -230,13 +232,41 @@ func (p *Subscribers[S]) Publish(channel, text []byte, send func(S, Message)) in
 	m := Message{topic: Channels, Channel: channel, Text: text}
 	n := deliver(p.byName[Channels].Get(string(channel)), m, send)
 	m.topic = Patterns
-	for pattern, to := range p.byName[Patterns].All() {
-		if glob.Match(pattern, channel) {
-			m.pattern = pattern
-			n += deliver(to, m, send)
-		}
+	for _, m.pattern = range appendMatching(make([]string, 0, 4), &p.byName[Patterns], channel) {
+		n += deliver(p.byName[Patterns].Get(m.pattern), m, send)
 	}
 	return n
+}
+
+// appendMatching appends the patterns that match channel. It sorts them, so that all servers deliver in the same
+// order, and a subscriber behind a proxy can resume between two deliveries of one message.
+func appendMatching[V any](dst []string, patterns *ordered.Map[string, V], channel []byte) []string {
+	for pattern := range patterns.All() {
+		if glob.Match(pattern, channel) {
+			dst = append(dst, pattern)
+		}
+	}
+	slices.Sort(dst)
+	return dst
+}
+
+// Match calls send with what Publish, or PublishShard if sharded is set, would deliver to u, in the same order.
+func (u *Subscriptions) Match(channel, text []byte, sharded bool, send func(Message)) {
+	if u.all == nil {
+		return
+	}
+	m := Message{topic: Channels, Channel: channel, Text: text}
+	if sharded {
+		m.topic = Shards
+	}
+	if u.all.names[m.topic].Has(string(channel)) {
+		send(m)
+	}
+	if m.topic = Patterns; !sharded {
+		for _, m.pattern = range appendMatching(make([]string, 0, 4), &u.all.names[Patterns], channel) {
+			send(m)
+		}
+	}
 }
 
 // PublishShard delivers a message to a shard channel's subscribers and returns their number.

@@ -62,6 +62,8 @@ type LinkFault struct {
 type DrainOrder struct {
 	ID     string `json:"id,omitempty"`
 	Active bool   `json:"active,omitempty"` // the proxy must hold new requests
+	// TimedOut means that the drain has ended without waiting for all requests or subscribers.
+	TimedOut bool `json:"timed_out,omitempty"`
 	// Lossless means that the failover from config epoch FromEpoch to ToEpoch is proven to have lost no
 	// write.
 	Lossless  bool   `json:"lossless,omitempty"`

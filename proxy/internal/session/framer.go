@@ -6,6 +6,7 @@ import (
 	"math"
 
 	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/internal/resume"
 )
 
 var errMalformedReply = errors.New("malformed reply")
@@ -53,7 +54,7 @@ func (f *framer) scan(p []byte) (n int, done bool, err error) {
 func (f *framer) header(p []byte) (int, error) {
 	rest := max(f.values-1, 0)
 	switch p[0] {
-	case '+', '-', ':', ',', '#', '_', '(':
+	case '+', '-', ':', ',', '#', '_', '(', resume.NoteType:
 		f.values, f.inLine = rest, true
 		return 1, nil
 	}

@@ -249,7 +249,7 @@ func (s *Session) restore(o origin, recorded uint64, proven bool) {
 	if s.origin = o; s.onCursorServer() {
 		s.shared.noteCursorOrigin(o)
 	}
-	if s.resumed {
+	if requestMessages(s); s.resumed {
 		s.restoreAttributes()
 		s.restoreTransaction()
 	}

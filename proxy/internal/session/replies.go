@@ -30,7 +30,7 @@ func (s *Session) WantsReplies() bool {
 // FromServer processes bytes from the upstream connection.
 func (s *Session) FromServer(p []byte) {
 	if s.phase == Passthrough {
-		s.ToClient.Append(p)
+		forwardRawOutput(s, p)
 		return
 	}
 	r := &s.link.replyReader
@@ -76,7 +76,7 @@ func (s *Session) readReplies(r *replyReader, p []byte) (used int) {
 		used, r.scanned, r.prefix = used+len(reply), 0, nil
 		switch {
 		case push:
-			s.ToClient.Append(reply)
+			receivePush(s, start, reply)
 		case streamed && s.answerable():
 			s.answer(start, reply)
 		default:
@@ -117,8 +117,11 @@ func (s *Session) awaits(k kind) bool {
 // requests sent on an earlier connection, whose replies the server may have stored.
 func (s *Session) answerable() bool { return s.sent > 0 || s.phase == Handshaking && s.exposed > 0 }
 
-// isPush reports whether a frame is a Pub/Sub message or an invalidation, and not a reply.
+// isPush reports whether a frame is a Pub/Sub message, an invalidation or a note, and not a reply.
 func (s *Session) isPush(frame []byte) bool {
+	if frame[0] == resume.NoteType {
+		return true
+	}
 	if frame[0] == '>' {
 		return !bytes.HasSuffix(firstString(frame), []byte("subscribe")) || !s.link.restoring && !s.awaits(kindSubscribe)
 	}

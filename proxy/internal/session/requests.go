@@ -349,6 +349,6 @@ func (s *Session) passThrough() {
 		gap = int(s.pending()[s.sent].gap)
 	}
 	s.ToServer.Append(s.in.Bytes()[s.sentBytes+gap+s.streamed:])
-	s.ToClient.Append(s.link.partial.Bytes())
+	beginRawOutput(s)
 	s.phase, s.requests, s.state, s.stall, s.link.replyReader = Passthrough, requests{}, connState{}, stall{}, replyReader{}
 }

@@ -44,6 +44,7 @@ const (
 	ServerClosed   Reason = "server"          // the server closed or refused the connection on purpose
 	UnknownOutcome Reason = "unknown_outcome" // a write may or may not have been executed
 	StateLost      Reason = "state_lost"      // the connection's state cannot be restored
+	MessageGap     Reason = "message_gap"     // the messages that a subscriber may have missed cannot be replayed
 	HoldTimeout    Reason = "hold_timeout"    // no server became available in time
 	SuspectScript  Reason = "suspect_script"  // the client's script may have hung the master
 	SuspectRequest Reason = "suspect_request" // another request may have made two masters hang or crash
@@ -54,7 +55,7 @@ const (
 
 // Reasons returns all reasons.
 func Reasons() []Reason {
-	return []Reason{ClientClosed, ServerClosed, UnknownOutcome, StateLost, HoldTimeout, SuspectScript, SuspectRequest, Abandoned, BufferLimit, Shutdown}
+	return []Reason{ClientClosed, ServerClosed, UnknownOutcome, StateLost, MessageGap, HoldTimeout, SuspectScript, SuspectRequest, Abandoned, BufferLimit, Shutdown}
 }
 
 // Config describes a client connection.
@@ -132,6 +133,7 @@ type link struct {
 	unackedBytes int    // size of the replies since the last acknowledgment
 	acked        uint64 // replies before this request number were acknowledged to the server
 	refusals     refusals
+	notes        notes
 	quit         bool // the session has ended, and has asked the server to close the connection
 	// The handshake got NOAUTH, so the client's next request is forwarded without repeating the
 	// handshake.
@@ -285,7 +287,7 @@ func (s *Session) leave(drained bool) {
 // canReconnect reports whether the connection's state can be restored on another connection.
 func (s *Session) canReconnect(drained bool) bool {
 	return s.phase != Passthrough && !s.state.pinned && !s.shared.isRedirectTarget(s.origin, s.link.clientID) &&
-		(drained || !s.cfg.CloseSubscribers || !s.Subscribed())
+		!(s.cfg.CloseSubscribers && mayMissMessages(s, drained))
 }
 
 // detach ends the upstream connection. The session's owner then reconnects.

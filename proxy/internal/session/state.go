@@ -8,6 +8,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/internal/ordered"
 	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/internal/resume"
 )
 
 // connState is the server-side state of a connection, as of the last reply.
@@ -20,7 +21,8 @@ type connState struct {
 	caching     []byte                      // a CLIENT CACHING that applies to the next request
 	// subs holds channels, patterns and shard channels, in the order of subscribeCommands.
 	subs       [len(subscribeCommands)]ordered.Map[string, struct{}]
-	subBytes   int // estimated size of subs
+	subBytes   int             // estimated size of subs
+	position   resume.Position // of a subscriber; see messages.go
 	multi      *transaction
 	watching   bool
 	watchLost  bool // the WATCH was on an earlier connection, so the next EXEC must abort
@@ -61,7 +63,9 @@ func (c *connState) countSaved() {
 	}
 }
 
-func (c *connState) subscribed() bool { return c.subs[0].Len()+c.subs[1].Len()+c.subs[2].Len() > 0 }
+func (c *connState) subscriptions() int { return c.subs[0].Len() + c.subs[1].Len() + c.subs[2].Len() }
+
+func (c *connState) subscribed() bool { return c.subscriptions() > 0 }
 
 // subscriptionsOf returns the set that a subscription command changes, and whether it adds to it.
 func (c *connState) subscriptionsOf(command []byte) (set *ordered.Map[string, struct{}], adds bool) {

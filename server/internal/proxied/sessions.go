@@ -187,6 +187,9 @@ func (p *Sessions) Snapshot() iter.Seq[[]byte] { return p.table.Snapshot() }
 // Clear empties the table, when the dataset that it describes is discarded.
 func (p *Sessions) Clear() { p.table.Clear() }
 
+// InUse reports whether a proxy has opened a session on this server, or on a master of its dataset.
+func (p *Sessions) InUse() bool { return p.attached != nil || p.table.ID() != resume.ID{} }
+
 // TableMemory returns the size of the table in bytes.
 func (p *Sessions) TableMemory() int64 { return p.table.Memory() }
 

@@ -27,6 +27,9 @@ type Host[C comparable] interface {
 
 // Broker delivers messages to this server's subscribers. It is owned by the event loop.
 type Broker[C comparable] struct {
+	// Notify sends one keyspace notification. By default it only calls Publish.
+	Notify func(channel, message []byte)
+
 	host    Host[C]
 	deliver func(C, frontend.Message)
 	subs    frontend.Subscribers[C]
@@ -35,7 +38,9 @@ type Broker[C comparable] struct {
 // New returns a broker without subscribers. deliver sends a message to one subscriber. It is not part of
 // Host, which would cost an interface call per message.
 func New[C comparable](host Host[C], deliver func(C, frontend.Message)) *Broker[C] {
-	return &Broker[C]{host: host, deliver: deliver}
+	b := &Broker[C]{host: host, deliver: deliver}
+	b.Notify = func(channel, message []byte) { b.Publish(channel, message) }
+	return b
 }
 
 // Publish delivers a message and returns the number of deliveries.

@@ -18,13 +18,13 @@ func (b *Broker[C]) NotifyKey(on command.Class, event string, key []byte, db int
 		ch := append(buf[:0], "__keyspace@"...)
 		ch = strconv.AppendInt(ch, int64(db), 10)
 		ch = append(append(ch, "__:"...), key...)
-		b.Publish(ch, []byte(event))
+		b.Notify(ch, []byte(event))
 	}
 	if on&command.Keyevent != 0 {
 		ch := append(buf[:0], "__keyevent@"...)
 		ch = strconv.AppendInt(ch, int64(db), 10)
 		ch = append(append(ch, "__:"...), event...)
-		b.Publish(ch, key)
+		b.Notify(ch, key)
 	}
 }
 
@@ -36,18 +36,18 @@ func (b *Broker[C]) NotifyFields(on command.Class, event string, key []byte, fie
 	}
 	list = list[1:]
 	if on&command.Subkeyspace != 0 {
-		b.Publish(fmt.Appendf(nil, "__subkeyspace@%d__:%s", db, key), fmt.Appendf(nil, "%s|%s", event, list))
+		b.Notify(fmt.Appendf(nil, "__subkeyspace@%d__:%s", db, key), fmt.Appendf(nil, "%s|%s", event, list))
 	}
 	if on&command.Subkeyevent != 0 {
-		b.Publish(fmt.Appendf(nil, "__subkeyevent@%d__:%s", db, event), fmt.Appendf(nil, "%d:%s|%s", len(key), key, list))
+		b.Notify(fmt.Appendf(nil, "__subkeyevent@%d__:%s", db, event), fmt.Appendf(nil, "%d:%s|%s", len(key), key, list))
 	}
 	// A line feed in the key would make the channel ambiguous.
 	if on&command.SubkeyspaceItem != 0 && bytes.IndexByte(key, '\n') < 0 {
 		for _, field := range fields {
-			b.Publish(fmt.Appendf(nil, "__subkeyspaceitem@%d__:%s\n%s", db, key, field), []byte(event))
+			b.Notify(fmt.Appendf(nil, "__subkeyspaceitem@%d__:%s\n%s", db, key, field), []byte(event))
 		}
 	}
 	if on&command.SubkeyspaceEvent != 0 {
-		b.Publish(fmt.Appendf(nil, "__subkeyspaceevent@%d__:%s|%s", db, event, key), list)
+		b.Notify(fmt.Appendf(nil, "__subkeyspaceevent@%d__:%s|%s", db, event, key), list)
 	}
 }
