@@ -30,7 +30,7 @@ CONCURRENT = $(GO) list -f '{{.ImportPath}} {{.Imports}} {{.TestImports}} {{.XTe
 # What the programs in scripts/ share with this file. They split each value into words.
 SCRIPT_ENV = GO='$(GO)' MAKE='$(MAKE)' ONE_BUILD='$(ONE_BUILD)' RACE='$(RACE)' E2E='$(E2E)'
 
-.PHONY: build demo test test-packages test-sample test-integration test-e2e test-sim test-long test-kubernetes test-crash test-again test-paused chaos nightly check api vulncheck contents bench bench-sentinel animation profile fuzz image install deb release clean help
+.PHONY: build demo test test-packages test-sample test-integration test-e2e test-sim test-long test-hosts hosts test-kubernetes test-crash test-again test-paused chaos nightly check api vulncheck contents bench bench-sentinel animation profile fuzz image install deb release clean help
 
 build: ## build ./vedette, a static binary
 	GO=$(GO) deploy/build.sh vedette
@@ -69,6 +69,15 @@ test-sim:
 
 test-long: build ## run the slow tests: test-integration, race detector, more seeds, crashes, upgrades, fault injection, a sample of chaos
 	@$(SCRIPT_ENV) scripts/test-long.sh $$($(CONCURRENT) | grep -vE '$(NIGHTLY_RACE)')
+
+# Two fleets at a time: more starve each other on a small machine.
+HOSTS_TEST = $(ONE_BUILD) -v -parallel 2 ./integration/e2e/hosts
+HOSTS_ARGS = -args -long -binary '$(abspath $(or $(BINARY),vedette))' -old '$(abspath $(OLD))'
+test-hosts: $(if $(BINARY),,build) ## test the package and the manual's procedures on hosts with systemd, as root: RUN= ALL=1 BINARY= OLD=
+	$(HOSTS_TEST) -timeout $(if $(ALL),2h,30m) -run '$(RUN)' $(HOSTS_ARGS) $(if $(ALL),-all-procedures)
+
+hosts: $(if $(BINARY),,build) ## boot such hosts for use by hand, until Ctrl-C: a deployment, or empty HOSTS='10.0.0.1 db2'
+	$(HOSTS_TEST) -timeout 0 -run TestByHand $(HOSTS_ARGS) -hold $(HOSTS)
 
 # The S3 server for the long tests has its own module, to keep its dependencies out of go.mod. It is
 # compiled without optimization, except for the packages that share the tests' build cache.

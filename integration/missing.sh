@@ -1,7 +1,7 @@
 #!/bin/sh
 # Prints one line listing the optional test dependencies that are not installed.
 missing=
-for p in redis-server redis-cli redis-sentinel redis-benchmark redis-check-rdb prometheus-redis-exporter prometheus promtool chromium ip nft javac docker dpkg-deb unshare zstd age jq haproxy; do
+for p in redis-server redis-cli redis-sentinel redis-benchmark redis-check-rdb prometheus-redis-exporter prometheus promtool chromium ip nft javac docker debootstrap ssh dpkg-deb unshare zstd age jq haproxy; do
 	command -v "$p" >/dev/null 2>&1 || missing="$missing $p"
 done
 /usr/bin/python3 -c 'import redis' 2>/dev/null || missing="$missing python3-redis"

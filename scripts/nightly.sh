@@ -26,7 +26,8 @@ VEDETTE_TEST_IO_THREADS=random env $ONE_BUILD -timeout 1h -skip CostGrows $E2E .
 env $ONE_BUILD -timeout 4h -run TestLongMovesAreKilled ./integration/e2e/cluster -args -long -kills 200
 env $ONE_BUILD -timeout 1h -run 'TestRandomBackups|TestLong(Backup|Restore)' $E2E -args -long -backup.rounds 20 -random.seed 0
 env $ONE_BUILD -timeout 1h -run TestRandomHistories ./backup/internal/job -args -backup.histories 2000
-env $ONE_BUILD -timeout 1h -run 'TestLong(Procedures|RestartSupervised|Witness)' $E2E -args -long -all-procedures
+$MAKE --no-print-directory test-hosts ALL=1
+env $ONE_BUILD -timeout 1h -run TestLongRestartSupervised $E2E -args -long -all-procedures
 env $ONE_BUILD -timeout 1h ./integration/e2e/migrate -args -long -all-procedures
 env $ONE_BUILD -timeout 30m -run TestGrayFailures ./integration/e2e/monitoring -args -gray
 $GO test -timeout 24h ./proxy/internal/session -run RandomPrograms -args -programs $SEEDS

@@ -19,6 +19,7 @@ try 'versitygw' $MAKE --no-print-directory bin/versitygw
 try 'object stores' env $ONE_BUILD ./backup/internal/objects -run '^TestLong' -args -long
 try 'long integration' env $ONE_BUILD -timeout 30m $E2E -run '^Test(Long|Random|KilledAtAnyInstant)' \
   -args -long -binary "$PWD"/vedette -random.commands 100000 -crashes 50
+try 'hosts' $MAKE --no-print-directory test-hosts BINARY=vedette
 try 'simulator' env $ONE_BUILD -timeout 30m ./integration/sim -run '^Test(Seeds|NoLossSeeds|WitnessSeeds|Members|Pods|ComebackSeeds|PowerCutSeeds|Resume|NoFalseAlarm)$' \
   -args -long -from 31 -seeds 100 -noloss-seeds 100 -member-seeds 10 -pod-seeds 10 -comeback-seeds 40
 try 'chaos' $MAKE --no-print-directory chaos BINARY=vedette MODE=default,no-loss,witness,cluster,supervised,proxy RESTORES=4 CHAOSFLAGS='-sample -parallel 2'

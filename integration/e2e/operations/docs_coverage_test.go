@@ -82,7 +82,7 @@ func TestEveryBlockIsRun(t *testing.T) {
 	files, err := filepath.Glob(harness.RepoPath("integration/e2e/*/*_test.go"))
 	harness.Must(t, err)
 	var tests strings.Builder
-	for _, file := range append(files, harness.RepoPath("integration/internal/harness/fleet.go")) {
+	for _, file := range files {
 		text, err := os.ReadFile(file)
 		harness.Must(t, err)
 		tests.Write(text)

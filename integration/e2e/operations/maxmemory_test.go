@@ -2,27 +2,11 @@ package operations
 
 import (
 	"fmt"
-	"regexp"
 	"strings"
 	"testing"
 
 	"github.com/vedette-ha/vedette/integration/internal/harness"
 )
-
-func TestInstallDerivesMaxmemory(t *testing.T) {
-	harness.Parallel(t)
-	f := harness.NewFleet(t)
-	if out := f.Run(harness.CodeOf(t, "how-to/install.md", "Installation", "")...); !regexp.MustCompile(`maxmemory is \d.*noeviction`).MatchString(out) {
-		t.Error("the limit was not printed")
-	}
-	f.Eventually(func() error {
-		out, _ := f.Try("grep -h '^maxmemory ' hosts/*/var/lib/vedette/server.conf | uniq -c")
-		if !regexp.MustCompile(`^ *3 maxmemory [1-9]\w+\s*$`).MatchString(out) {
-			return fmt.Errorf("saved: %s", out)
-		}
-		return nil
-	})
-}
 
 // A full replica set refuses writes, and serves reads and deletes through a planned failover and a crash. A new
 // server takes its limit.

@@ -14,7 +14,7 @@ import (
 )
 
 // withoutHeartbeats is the last release that lacks fast-detection.
-const withoutHeartbeats = revision0
+const withoutHeartbeats = harness.Revision0
 
 // If fast-detection is enabled beside an older sentinel or server, a frozen master is replaced only after
 // down-after-milliseconds. The sentinels say why, and no acknowledged write is lost.

@@ -6,13 +6,13 @@ import (
 	"net"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
 	goredis "github.com/redis/go-redis/v9"
 
 	"github.com/vedette-ha/vedette/integration/internal/harness"
+	"github.com/vedette-ha/vedette/integration/internal/hosts"
 	"github.com/vedette-ha/vedette/internal/admin"
 )
 
@@ -24,11 +24,11 @@ import (
 func TestLongProxyClients(t *testing.T) {
 	harness.NeedLong(t)
 	harness.Alone(t)
-	f := harness.InstalledFleet(t)
-	login, err := f.ApplicationLogin("server")
+	f := hosts.Installed(t, "app2")
+	login, err := f.ApplicationLogin()
 	f.Check(err)
-	// The clients of app2 keep their connections, so a close there is a hidden reconnect.
-	steady, perRequest := addMonitoredProxy(f, "app2"), addMonitoredProxy(f, "app3")
+	// The clients of app1 keep their connections, so a close there is a hidden reconnect.
+	steady, perRequest := addMonitoredProxy(f, "app1"), addMonitoredProxy(f, "app2")
 	l := startProxyLoadWith(t, steady, goredis.Options{Addr: steady.Addr(), Password: login.Password})
 	l.addGoLibraries()
 	l.addScripts(perRequest.Addr())
@@ -56,8 +56,8 @@ func TestLongProxyClients(t *testing.T) {
 			t.Fatalf("%s: %s is still the master", name, master)
 		}
 	}
-	killServer := func(master string) { f.Run("ssh " + master + " systemctl kill vedette-server") }
-	killHost := func(master string) { f.SignalHost(master, syscall.SIGKILL) }
+	killServer := func(master string) { f.Kill(master, "vedette-server") }
+	killHost := func(master string) { f.Kill(master) }
 	for range *harness.ClientRounds {
 		step("planned failover", false, func(string) { f.Run("vedette failover --yes") })
 		step("kill of the master", true, killServer)
@@ -71,26 +71,21 @@ func TestLongProxyClients(t *testing.T) {
 	f.CheckNoDenials(f.Master())
 }
 
-// addMonitoredProxy installs the application bundle on another host, and adds --http-port to its unit.
-func addMonitoredProxy(f *harness.Fleet, host string) harness.Proxy {
+// addMonitoredProxy installs the application bundle on a host, and adds --http-port to its unit.
+func addMonitoredProxy(f *hosts.Fleet, host string) harness.Proxy {
 	f.T.Helper()
-	p, httpPort := &harness.Process{T: f.T}, harness.FreePort(f.T)
-	p.Port = harness.FreePort(f.T)
-	// The ports are variables, because the fleet could mistake their digits for a port of the manual.
-	cmd := f.Command(`ssh $APP vedette install - --port $PORT < vedette-deploy/bundles/application.tar
-		sed -i "/^ExecStart=/s/$/ --http-port $HTTP_PORT/" hosts/$APP/etc/systemd/system/vedette-proxy-mymaster.service
-		ssh $APP systemctl restart vedette-proxy-mymaster`)
-	cmd.Env = append(cmd.Env, "APP="+host, fmt.Sprint("PORT=", p.Port), fmt.Sprint("HTTP_PORT=", httpPort))
-	if out, err := harness.Output(f.T, cmd, harness.WaitTimeout); err != nil {
-		f.T.Fatalf("%v: %s", err, out)
-	}
-	x := harness.Proxy{Process: p, URL: fmt.Sprint("http://127.0.0.1:", httpPort)}
+	f.Run("ssh "+host+" vedette install - < vedette-deploy/bundles/application.tar",
+		hosts.On(host, `sed -i "/^ExecStart=/s/$/ --http-port 9400/" /etc/systemd/system/vedette-proxy-mymaster.service
+		systemctl daemon-reload; systemctl restart vedette-proxy-mymaster`))
+	p := &harness.Process{T: f.T}
+	p.Port = f.Forward(host, hosts.LocalProxy)
+	x := harness.Proxy{Process: p, URL: fmt.Sprint("http://127.0.0.1:", f.Forward(host, "127.0.0.1:9400"))}
 	x.Get("/readyz")
 	return x
 }
 
 // raftLeaderHost returns the host of the sentinels' Raft leader.
-func raftLeaderHost(f *harness.Fleet) string {
+func raftLeaderHost(f *hosts.Fleet) string {
 	f.T.Helper()
 	out, _ := f.Try("vedette status --json") // the exit status reflects the earlier crashes
 	var s admin.Snapshot

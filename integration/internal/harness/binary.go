@@ -19,6 +19,9 @@ var Vedette string
 // Raft log.
 const WithoutLineage = "e3a198b"
 
+// Revision0 is the last release whose vedette init wrote revision 0 of the reference deployment.
+const Revision0 = "f198edf"
+
 // Main is the TestMain of every end-to-end package. It builds the binary unless -binary is set.
 func Main(m *testing.M) {
 	flag.Parse()
@@ -86,23 +89,23 @@ func build(dir, output string) error {
 // dependencies are already downloaded.
 func BuildRelease(t *testing.T, commit string) string {
 	t.Helper()
-	git := Need(t, "git")
-	if exec.Command(git, "-C", RepoPath("."), "cat-file", "-e", commit+"^{commit}").Run() != nil {
-		t.Skipf("commit %s not found; this test needs a full clone", commit)
-	}
 	path := filepath.Join(t.TempDir(), "earlier")
 	Must(t, buildShared("vedette-"+commit, path, func(shared string) error {
 		if _, err := os.Stat(shared); err == nil {
 			return nil
 		}
-		return build(checkOut(t, commit), shared)
+		return build(CheckOut(t, commit), shared)
 	}))
 	return path
 }
 
-// checkOut returns a directory with the files of a commit, and the current go.mod.
-func checkOut(t *testing.T, commit string) string {
+// CheckOut returns a directory with the files of a commit, and the current go.mod.
+func CheckOut(t *testing.T, commit string) string {
 	t.Helper()
+	git := Need(t, "git")
+	if exec.Command(git, "-C", RepoPath("."), "cat-file", "-e", commit+"^{commit}").Run() != nil {
+		t.Skipf("commit %s not found; this test needs a full clone", commit)
+	}
 	dir := t.TempDir()
 	archive := exec.Command("git", "archive", commit)
 	archive.Dir = RepoPath(".")

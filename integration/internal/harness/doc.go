@@ -27,7 +27,7 @@
 // a local proxy. [StartVedette] and [StartRedis] start one server, and [StartCluster] a Redis Cluster.
 //
 // If the subject is a user's own configuration, run that: [Launch] starts any command line, [CodeOf]
-// returns the examples of the manual, and [InstalledFleet] runs vedette init and vedette install.
+// returns the examples of the manual, and package hosts runs them on hosts with systemd.
 //
 // # Talking to a process
 //

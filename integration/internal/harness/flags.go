@@ -23,6 +23,8 @@ var (
 	ClientRounds   = flag.Int("client-rounds", 3, "rounds of failovers and kills in TestLongProxyClients")
 	Gray           = flag.Bool("gray", false, "run TestGrayFailures, as `make nightly` does; needs root")
 	AllProcedures  = flag.Bool("all-procedures", false, "with -long, run every operating procedure, which takes several minutes")
+	OldBinary      = flag.String("old", "", "absolute path of the binary from which hosts are upgraded (default: build the previous release)")
+	HoldHosts      = flag.Bool("hold", false, "keep a test's hosts running after it has ended, for use by hand")
 	AllProxyTests  = flag.Bool("proxy.all", false, "run all differential tests and a rolling upgrade through the proxy, as `make nightly` does")
 	BackupRounds   = flag.Int("backup.rounds", DefaultBackupRounds,
 		"number of rounds of random commands, migrations and kills in the backup tests; a higher one also runs the slowest tests")
@@ -33,6 +35,14 @@ func NeedLong(t *testing.T) {
 	t.Helper()
 	if !*long {
 		t.Skip("make test-long runs it")
+	}
+}
+
+// NeedAllProcedures skips the test unless -all-procedures is set, as `make nightly` does.
+func NeedAllProcedures(t *testing.T) {
+	t.Helper()
+	if !*AllProcedures {
+		t.Skip("-all-procedures runs it")
 	}
 }
 

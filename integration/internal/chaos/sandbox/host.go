@@ -89,6 +89,11 @@ func (h *Host) ip(lines ...string) error {
 
 // Dial connects from the host. addr must be numeric or from [NameOf], so that the calling thread creates the socket.
 func (h *Host) Dial(ctx context.Context, network, addr string) (net.Conn, error) {
+	return DialIn(ctx, h.namespace, network, numeric(addr))
+}
+
+// DialIn connects from a network namespace to a numeric address.
+func DialIn(ctx context.Context, namespace *os.File, network, addr string) (net.Conn, error) {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	home, err := os.Open(threadNamespace)
@@ -96,7 +101,7 @@ func (h *Host) Dial(ctx context.Context, network, addr string) (net.Conn, error)
 		return nil, err
 	}
 	defer home.Close()
-	if err := unix.Setns(int(h.namespace.Fd()), unix.CLONE_NEWNET); err != nil {
+	if err := unix.Setns(int(namespace.Fd()), unix.CLONE_NEWNET); err != nil {
 		return nil, err
 	}
 	defer func() {
@@ -104,5 +109,5 @@ func (h *Host) Dial(ctx context.Context, network, addr string) (net.Conn, error)
 			panic(fmt.Sprint("sandbox: cannot leave a network namespace: ", err))
 		}
 	}()
-	return new(net.Dialer).DialContext(ctx, network, numeric(addr))
+	return new(net.Dialer).DialContext(ctx, network, addr)
 }

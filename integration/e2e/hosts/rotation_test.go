@@ -1,4 +1,4 @@
-package operations
+package hosts
 
 import (
 	"context"
@@ -14,14 +14,13 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/integration/internal/harness"
+	"github.com/vedette-ha/vedette/integration/internal/hosts"
 	link "github.com/vedette-ha/vedette/internal/client"
 )
 
-const installBackup = "ssh root@backup1 vedette install - < vedette-deploy/bundles/backup.tar"
-
 // undisturbed calls run while applications write through the local proxy and a sentinel's proxy, on one
 // connection and on new ones. It fails on any error, and on a failover, a Raft election or a restart.
-func undisturbed(t *testing.T, f *harness.Fleet, run func()) {
+func undisturbed(t *testing.T, f *hosts.Fleet, run func()) {
 	t.Helper()
 	f.AwaitHealthy()
 	const state = `for host in 10.0.0.1 10.0.0.2 10.0.0.3; do
@@ -29,7 +28,7 @@ func undisturbed(t *testing.T, f *harness.Fleet, run func()) {
 		vedette cli -e -h $host -p 26379 sentinel master mymaster | grep -x -A1 config-epoch
 	done`
 	before, starts := f.Run(state), fmt.Sprint(f.Starts())
-	direct, err := f.ApplicationLogin("server")
+	direct, err := f.ApplicationLogin()
 	f.Check(err)
 	ctx, cancel := context.WithCancel(t.Context())
 	var running sync.WaitGroup
@@ -50,11 +49,11 @@ func undisturbed(t *testing.T, f *harness.Fleet, run func()) {
 		return nil
 	}
 	f.Run("vedette cli -e -h 10.0.0.2 -p 6380 del undisturbed")
-	local := link.Options{Password: direct.Password}
+	local := f.LocalLogin("app1")
 	for _, w := range []func() error{
-		func() error { return write("127.0.0.1:"+f.Ports["6379"], local, -1) },
-		func() error { return write("127.0.0.1:"+f.Ports["6379"], local, 2) },
-		func() error { return write("127.0.2.2:"+f.Ports["6380"], direct, -1) },
+		func() error { return write(hosts.LocalProxy, local, -1) },
+		func() error { return write(hosts.LocalProxy, local, 2) },
+		func() error { return write("10.0.0.2:6380", direct, -1) },
 	} {
 		running.Go(func() {
 			for ctx.Err() == nil {
@@ -79,7 +78,7 @@ func undisturbed(t *testing.T, f *harness.Fleet, run func()) {
 }
 
 // checkNoSecrets fails if out has a secret from any copy of the deployment directory.
-func checkNoSecrets(t *testing.T, f *harness.Fleet, out string) {
+func checkNoSecrets(t *testing.T, f *hosts.Fleet, out string) {
 	t.Helper()
 	paths, _ := filepath.Glob(f.Dir + "/*/secrets/*")
 	for _, path := range paths {
@@ -93,7 +92,7 @@ func checkNoSecrets(t *testing.T, f *harness.Fleet, out string) {
 }
 
 // checkRevoked verifies that every process rejects the passwords in old/ for the users, and accepts the current ones.
-func checkRevoked(f *harness.Fleet, process, port, users string) {
+func checkRevoked(f *hosts.Fleet, process, port, users string) {
 	f.T.Helper()
 	f.Run(fmt.Sprintf(`for host in %s; do for user in %s; do
 		[ %[3]s = sentinel -o -e hosts/$host/var/lib/vedette/server.conf ] || continue
@@ -104,7 +103,7 @@ func checkRevoked(f *harness.Fleet, process, port, users string) {
 }
 
 // reinstall erases a host, and installs its bundle from the deployment directory as it is.
-func reinstall(f *harness.Fleet, host string) {
+func reinstall(f *hosts.Fleet, host string) {
 	f.T.Helper()
 	f.Destroy(host)
 	f.Run("ssh " + host + " vedette install - < vedette-deploy/bundles/" + host + ".tar")
@@ -115,13 +114,13 @@ func killedRepeatedly(args string) string {
 	return `ms=40; until timeout -s KILL ${ms}e-3 vedette rotate ` + args + `; do [ $? = 137 ]; ms=$((ms * 5 / 4)); done`
 }
 
-func addBackupHost(f *harness.Fleet) { f.Run("vedette init --backup $PWD/backups", installBackup) }
+func addBackupHost(f *hosts.Fleet) {
+	f.Add("backup1")
+	f.Run("vedette init --backup $SHARE/backups", hosts.InstallBackup)
+}
 
-// The sample that CI runs. The procedures below cover the other kinds and the refusals.
-func TestLongRotateAdmin(t *testing.T) {
-	harness.NeedLong(t)
-	harness.Parallel(t)
-	f := harness.InstalledFleet(t)
+// The simplest rotation. The procedures below cover the other kinds and the refusals.
+func rotateAdminUndisturbed(t *testing.T, f *hosts.Fleet) {
 	f.Run("cp -a vedette-deploy old")
 	undisturbed(t, f, func() {
 		checkNoSecrets(t, f, f.Run(harness.CodeOf(t, "how-to/rotation.md", "The administrator's passwords", "")...))
@@ -132,7 +131,7 @@ func TestLongRotateAdmin(t *testing.T) {
 		"cmp vedette-deploy/$file hosts/$host/etc/vedette/$file; if cmp -s old/$file vedette-deploy/$file; then exit 1; fi; done; done")
 }
 
-func rotateAdminPassword(t *testing.T, f *harness.Fleet) {
+func rotateAdminPassword(t *testing.T, f *hosts.Fleet) {
 	f.Run("cp -a vedette-deploy old; ssh 10.0.0.3 systemctl stop vedette-server")
 	f.Fails("vedette rotate admin", "needs every host", "10.0.0.3:6379")
 	f.Run("diff -r old vedette-deploy; ssh 10.0.0.3 systemctl start vedette-server")
@@ -152,17 +151,17 @@ func rotateAdminPassword(t *testing.T, f *harness.Fleet) {
 	reinstall(f, "10.0.0.2")
 }
 
-func rotateInternalSecrets(t *testing.T, f *harness.Fleet) {
+func rotateInternalSecrets(t *testing.T, f *hosts.Fleet) {
 	addBackupHost(f)
 	f.Run("cp -a vedette-deploy old")
 	undisturbed(t, f, func() {
 		out := f.Run("vedette rotate internal")
 		f.Fails("vedette rotate internal --finish --wait 1s", "the proxy ", "the process that backs up", "--force")
-		f.Run(installBackup)
+		f.Run(hosts.InstallBackup)
 		f.Fails("vedette rotate internal --finish --wait 1s", "the proxy ")
 		out += f.Run(harness.CodeOf(t, "how-to/rotation.md", "Internal secrets", "")...)
 		f.Run("cp -a vedette-deploy second")
-		out += f.Run(killedRepeatedly("internal"), harness.InstallApplication, installBackup, killedRepeatedly("internal --finish"))
+		out += f.Run(killedRepeatedly("internal"), hosts.InstallApplication, hosts.InstallBackup, killedRepeatedly("internal --finish"))
 		checkNoSecrets(t, f, out)
 	})
 	checkInternalSecrets(f)
@@ -172,21 +171,21 @@ func rotateInternalSecrets(t *testing.T, f *harness.Fleet) {
 	checkBackupContinues(f)
 }
 
-func checkInternalSecrets(f *harness.Fleet) {
+func checkInternalSecrets(f *hosts.Fleet) {
 	f.T.Helper()
 	checkRevoked(f, "server", "6379", "replication sentinel local-proxy backup-host")
 	checkRevoked(f, "sentinel", "26379", "peer local-proxy backup-host")
 	f.Run(`for name in cluster-secret sentinel-peer.password server-sentinel.password server-replication.password; do
-		if grep -rlFf old/secrets/$name hosts/*/etc hosts/*/var/lib/*/*.conf; then exit 1; fi; done`)
+		if grep -rlFf old/secrets/$name hosts/*/etc/vedette* hosts/*/var/lib/*/*.conf; then exit 1; fi; done`)
 }
 
 // checkBackupContinues restarts the backup process, and waits until it has reported a current backup.
-func checkBackupContinues(f *harness.Fleet) {
+func checkBackupContinues(f *hosts.Fleet) {
 	f.T.Helper()
-	f.Run("ssh backup1 systemctl stop vedette-backup-mymaster", installBackup)
+	f.Run("ssh backup1 systemctl stop vedette-backup-mymaster", hosts.InstallBackup)
 }
 
-func replaceCA(t *testing.T, f *harness.Fleet) {
+func replaceCA(t *testing.T, f *hosts.Fleet) {
 	addBackupHost(f)
 	f.Run("cp -a vedette-deploy old")
 	const oldApplication = "vedette cli --profile old/application/profile -e -h 10.0.0.2 -p 6380 ping"
@@ -207,23 +206,23 @@ func replaceCA(t *testing.T, f *harness.Fleet) {
 			f.Fails("vedette cli --profile step1/application/profile -e -h " + host + " -p " + port + " ping")
 		}
 	}
-	f.Run(`for file in $(find vedette-deploy hosts -name ca.crt); do cmp $file vedette-deploy/tls/ca.crt; done
+	f.Run(`for file in $(find vedette-deploy hosts/*/etc/vedette* -name ca.crt); do cmp $file vedette-deploy/tls/ca.crt; done
 		grep -c BEGIN vedette-deploy/tls/ca.crt | grep -x 1; vedette init --renew`)
 	reinstall(f, "10.0.0.3")
 	checkBackupContinues(f)
 }
 
 // The master's host is lost permanently in the middle of each rotation, which then continues with its successor.
-func loseHostDuringRotations(_ *testing.T, f *harness.Fleet) {
+func loseHostDuringRotations(_ *testing.T, f *hosts.Fleet) {
 	f.Run("cp -a vedette-deploy old")
 	for _, steps := range [][]string{{"internal", "internal --finish"}, {"ca", "ca --reissue", "ca --finish", "ca --finish"}} {
-		f.Run("vedette rotate "+steps[0]+" --ssh", harness.InstallApplication)
+		f.Run("vedette rotate "+steps[0]+" --ssh", hosts.InstallApplication)
 		master := f.Master()
 		f.Destroy(master)
 		f.Fails("vedette rotate "+steps[1]+" --force", "needs every host")
 		f.Run("vedette init --replace "+master, "ssh "+master+" vedette install - < vedette-deploy/bundles/"+master+".tar")
 		for _, step := range steps[1:] {
-			f.Run("vedette rotate "+step+" --ssh", harness.InstallApplication)
+			f.Run("vedette rotate "+step+" --ssh", hosts.InstallApplication)
 		}
 		f.Run("vedette rotate | grep 'No rotation'")
 	}
@@ -231,30 +230,26 @@ func loseHostDuringRotations(_ *testing.T, f *harness.Fleet) {
 }
 
 // A witness has no data server, but needs all secrets. After the rotations, the deployment can be rebuilt.
-func TestLongProceduresWithWitness(t *testing.T) {
-	harness.NeedLong(t)
-	if !*harness.AllProcedures {
-		t.Skip("-all-procedures runs it")
-	}
+func TestProceduresWithWitness(t *testing.T) {
+	hosts.Need(t)
+	harness.NeedAllProcedures(t)
 	f := installWitnessFleet(t)
 	addBackupHost(f)
 	const onWitness = "ssh 10.0.0.3 vedette cli -h 10.0.0.3 -p 6380 "
 	f.Run("cp -a vedette-deploy old; vedette init --client shop; cp vedette-deploy/clients/shop/client.crt shop.crt", onWitness+"set greeting hello")
 	for _, step := range []string{"ca", "ca --reissue", "ca --finish", "ca --finish", "admin", "admin --finish", "internal", "internal --finish"} {
-		f.Run("vedette rotate "+step+" --ssh", installBackup)
+		f.Run("vedette rotate "+step+" --ssh", hosts.InstallBackup)
 	}
 	f.Fails("cmp shop.crt vedette-deploy/clients/shop/client.crt", "differ")
 	checkInternalSecrets(f)
 	checkRevoked(f, "sentinel", "26379", "admin")
 	f.Run("ssh 10.0.0.3 'systemctl stop vedette-sentinel; systemctl start vedette-sentinel'")
-	awaitOutput(f, onWitness+"get greeting", "hello")
+	f.AwaitOutput(onWitness+"get greeting", "hello")
 
 	checkBackupContinues(f)
-	for _, host := range f.Hosts() {
-		f.Destroy(host)
-	}
+	f.Destroy(f.Hosts()...)
 	f.Run(harness.CodeOf(t, "how-to/rebuild.md", "After the loss of all hosts", "")...)
-	awaitOutput(f, onWitness+"get greeting", "hello")
+	f.AwaitOutput(onWitness+"get greeting", "hello")
 	checkRevoked(f, "server", "6379", "admin local-proxy backup-host")
 	checkRevoked(f, "sentinel", "26379", "admin local-proxy backup-host")
 }

@@ -1,13 +1,11 @@
-package harness
+package hosts
 
 import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
-	"testing"
 
 	"github.com/vedette-ha/vedette/internal/admin"
 )
@@ -59,12 +57,12 @@ func (f *Fleet) CheckLogins() {
 // password, and that its own user has no access to data.
 func (f *Fleet) CheckLocalProxy() {
 	f.T.Helper()
-	f.Run(`unset VEDETTE_PROFILE; secrets=hosts/app1/etc/vedette-proxy/mymaster/secrets
+	f.Run(From("app1", `unset VEDETTE_PROFILE; secrets=hosts/app1/etc/vedette-proxy/mymaster/secrets
 		for address in '-p 6379' '-s hosts/app1/var/lib/vedette-proxy/mymaster.sock'; do
 			vedette cli -e $address --password-file vedette-deploy/application/secrets/server-default.password set greeting hello
 			vedette cli $address get greeting | grep NOAUTH
 			vedette cli $address --user local-proxy --password-file $secrets/server-local-proxy.password get greeting | grep NOPERM
-		done`)
+		done`))
 }
 
 // CheckNoDenials fails if a host's data server or sentinel has denied the applications' user anything, even
@@ -79,27 +77,19 @@ func (f *Fleet) CheckNoDenials(host string) {
 
 // CheckRunningBinaries verifies that every unit runs the binary that is installed now.
 func (f *Fleet) CheckRunningBinaries() {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	for name, u := range f.units {
-		if exe, err := os.Readlink(fmt.Sprintf("/proc/%d/exe", u.PID())); err != nil || exe != u.Program {
-			f.T.Errorf("%s runs %s, want %s (%v)", name, exe, u.Program, err)
-		}
-	}
+	f.T.Helper()
+	f.Run(OnEach(f.running(), `for pid in $(pidof vedette); do test /proc/$pid/exe -ef $(command -v vedette); done`))
 }
 
 // CheckStarts checks how often every data server and sentinel has been started, and that the local proxy
 // has never been restarted.
-func CheckStarts(t *testing.T, f *Fleet, want int) {
-	t.Helper()
+func (f *Fleet) CheckStarts(want int) {
+	f.T.Helper()
 	for unit, n := range f.Starts() {
 		if unit == localProxyUnit && n != 1 || unit != localProxyUnit && n != want {
-			t.Errorf("%s was started %d times", unit, n)
+			f.T.Errorf("%s was started %d times", unit, n)
 		}
 	}
 }
 
-const (
-	localProxyUnit     = "app1 vedette-proxy-mymaster"
-	InstallApplication = "ssh root@app1 vedette install - < vedette-deploy/bundles/application.tar"
-)
+const localProxyUnit = "app1 vedette-proxy-mymaster"

@@ -1,4 +1,4 @@
-package operations
+package hosts
 
 import (
 	"fmt"
@@ -6,12 +6,13 @@ import (
 	"testing"
 
 	"github.com/vedette-ha/vedette/integration/internal/harness"
+	"github.com/vedette-ha/vedette/integration/internal/hosts"
 )
 
 // procedures returns the procedures of the operations manual. Each starts with three healthy hosts, of
 // which 10.0.0.1 is the master, and must leave a deployment that becomes healthy by itself.
-func procedures() map[string]func(*testing.T, *harness.Fleet) {
-	return map[string]func(*testing.T, *harness.Fleet){
+func procedures() map[string]func(*testing.T, *hosts.Fleet) {
+	return map[string]func(*testing.T, *hosts.Fleet){
 		"failover and maintenance": failOverAndPause,
 		"add and remove a host":    addAndRemoveHost,
 		"replace the master":       replaceMaster,
@@ -25,7 +26,6 @@ func procedures() map[string]func(*testing.T, *harness.Fleet) {
 		"settings and users":       changeSettingsAndUsers,
 		"standby site":             switchSites,
 		"upgrade and rollback":     upgradeAndRollBack,
-		"interrupted restart":      interruptRestart,
 		"power failure":            crashEverything,
 		"lose the master's host":   loseMasterHost,
 		"replace every host":       replaceEveryHost,
@@ -35,41 +35,44 @@ func procedures() map[string]func(*testing.T, *harness.Fleet) {
 
 // Every procedure runs with TLS and passwords under a writing client, followed by a restart of
 // everything. No acknowledged write is lost or repeated, and no user is locked out.
-func TestLongProcedures(t *testing.T) {
-	harness.NeedLong(t)
+func TestProcedures(t *testing.T) {
+	hosts.Need(t)
+	harness.NeedAllProcedures(t)
 	harness.Parallel(t)
 	for name, procedure := range procedures() {
 		t.Run(name, func(t *testing.T) {
 			// One at a time: several deployments with TLS starve each other on a small host.
-			if !*harness.AllProcedures && name != "interrupted restart" {
-				t.Skip("-all-procedures runs it")
-			}
-			f := harness.InstalledFleet(t)
+			f := hosts.Installed(t)
 			w := startWriter(f)
 			procedure(t, f)
-			f.AwaitHealthy()
-			w.awaitProgress()
-			f.RestartEverything()
-			f.AwaitHealthy()
-			w.awaitProgress()
-			f.CheckLogins()
-			w.verify()
+			checkAfterProcedure(f, w)
 		})
 	}
 }
 
-func failOverAndPause(t *testing.T, f *harness.Fleet) {
+func checkAfterProcedure(f *hosts.Fleet, w *fleetWriter) {
+	f.T.Helper()
+	f.AwaitHealthy()
+	w.awaitProgress()
+	f.RestartEverything()
+	f.AwaitHealthy()
+	w.awaitProgress()
+	f.CheckLogins()
+	w.verify()
+}
+
+func failOverAndPause(t *testing.T, f *hosts.Fleet) {
 	f.Run(harness.CodeOf(t, "how-to/failover.md", "Manual failover (planned switchover)", "")...)
 	if f.Master() == "10.0.0.1" {
 		t.Error("the master has not moved")
 	}
 	f.Run(harness.CodeOf(t, "how-to/failover.md", "Maintenance mode", "")...)
 	f.AwaitHealthy()
-	f.Run("ssh 10.0.0.1 vedette check --live hosts/10.0.0.1/var/lib/vedette/server.conf hosts/10.0.0.1/var/lib/vedette-sentinel/sentinel.conf | grep '^0 errors'")
+	f.Run("ssh 10.0.0.1 vedette check --live /var/lib/vedette/server.conf /var/lib/vedette-sentinel/sentinel.conf | grep '^0 errors'")
 
 	// A second installation keeps the rewritten configuration of the former master.
 	f.Run("ssh 10.0.0.1 vedette install - < vedette-deploy/bundles/10.0.0.1.tar", "grep ^replicaof hosts/10.0.0.1/var/lib/vedette/server.conf")
-	harness.CheckStarts(t, f, 1)
+	f.CheckStarts(1)
 
 	// The advised command works when pasted into a shell without a profile.
 	f.Run("vedette pause mymaster")
@@ -84,7 +87,8 @@ func failOverAndPause(t *testing.T, f *harness.Fleet) {
 	})
 }
 
-func addAndRemoveHost(t *testing.T, f *harness.Fleet) {
+func addAndRemoveHost(t *testing.T, f *hosts.Fleet) {
+	f.Add("10.0.0.4")
 	// Change passwords and a user behind the back of the deployment directory.
 	f.Run(`umask 077; echo 'new pass"word' > replication.password
 	vedette rotate-password replication --new-password-file replication.password --finish
@@ -108,30 +112,32 @@ func addAndRemoveHost(t *testing.T, f *harness.Fleet) {
 	f.Run("vedette init --remove 10.0.0.4")
 }
 
-// After all processes have crashed, the replica set resumes without an operator.
-func crashEverything(_ *testing.T, f *harness.Fleet) {
-	hosts := strings.Join(f.Hosts(), " ")
-	f.Run("for step in kill start; do for host in " + hosts + "; do ssh $host systemctl $step vedette-server vedette-sentinel; done; done")
+// After all hosts have lost power, the replica set resumes without an operator.
+func crashEverything(_ *testing.T, f *hosts.Fleet) {
+	all := f.Hosts()
+	f.PowerOff(all...)
+	f.PowerOn(all...)
 }
 
-func replaceMaster(t *testing.T, f *harness.Fleet) {
+func replaceMaster(t *testing.T, f *hosts.Fleet) {
 	f.Destroy("10.0.0.1")
+	f.Add("10.0.0.5")
 	f.Run(harness.CodeOf(t, "how-to/hosts.md", "Replacing a host", "")...)
 }
 
 // The initial master's original bundle, installed on an erased host, yields a replica.
-func reinstallMaster(t *testing.T, f *harness.Fleet) {
+func reinstallMaster(t *testing.T, f *hosts.Fleet) {
 	const install = "ssh 10.0.0.1 vedette install --wait %s - < vedette-deploy/bundles/10.0.0.1.tar"
 	f.Run("vedette pause mymaster")
 	f.Destroy("10.0.0.1")
 	f.Fails(fmt.Sprintf(install, "1s"), "must fail over first", "Nothing was changed")
-	f.Run("test ! -e hosts/10.0.0.1/etc; vedette resume mymaster", fmt.Sprintf(install, "2m"))
+	f.Run("test ! -e hosts/10.0.0.1/etc/vedette; vedette resume mymaster", fmt.Sprintf(install, "2m"))
 	if f.Master() == "10.0.0.1" {
 		t.Error("the empty host is the master")
 	}
 }
 
-func renewCertificates(t *testing.T, f *harness.Fleet) {
+func renewCertificates(t *testing.T, f *hosts.Fleet) {
 	f.Run("cp -a vedette-deploy old", "echo stale > vedette-deploy/secrets/dashboard-admin.password")
 	f.Run(harness.CodeOf(t, "how-to/hosts.md", "Renewing certificates", "")...)
 	f.Run(`! cmp old/application/tls/client.crt vedette-deploy/application/tls/client.crt || exit 1
@@ -144,20 +150,20 @@ func renewCertificates(t *testing.T, f *harness.Fleet) {
 		vedette init --renew --valid-for 1825d
 		ssh 10.0.0.3 vedette install - < vedette-deploy/bundles/10.0.0.3.tar
 		cp old/secrets/server-admin.password vedette-deploy/secrets/`)
-	harness.CheckStarts(t, f, 1)
+	f.CheckStarts(1)
 }
 
-func upgradeAndRollBack(t *testing.T, f *harness.Fleet) {
-	f.Run(`cp "$BINARY" vedette`)
+func upgradeAndRollBack(t *testing.T, f *hosts.Fleet) {
+	f.Run("cp bin/vedette vedette")
 	f.Run(harness.CodeOf(t, "how-to/upgrade.md", "Upgrade", "")...)
-	harness.CheckStarts(t, f, 2)
+	f.CheckStarts(2)
 	f.CheckRunningBinaries()
 	f.Run(harness.CodeOf(t, "how-to/upgrade.md", "Rollback", "")...)
-	harness.CheckStarts(t, f, 3)
+	f.CheckStarts(3)
 	f.CheckRunningBinaries()
 }
 
-func interruptRestart(t *testing.T, f *harness.Fleet) {
+func interruptRestart(t *testing.T, f *hosts.Fleet) {
 	// A fault from a moment ago is found before anything is stopped.
 	const conf = "hosts/10.0.0.2/var/lib/vedette/server.conf"
 	f.Run("echo no-such-directive 1 >> " + conf)
@@ -169,7 +175,7 @@ func interruptRestart(t *testing.T, f *harness.Fleet) {
 	f.Fails("echo n | vedette restart", "--yes")
 	f.Fails("vedette restart --yes --wait 2s --command 'true {host} {role}'", "the same process is still running")
 	f.Fails("vedette restart --yes --command 'echo no route to {host} {role}; false'", "no route to 10.0.0.")
-	harness.CheckStarts(t, f, 1)
+	f.CheckStarts(1)
 
 	// The tool is killed after it has restarted the sentinels and stopped a replica.
 	f.Fails(`vedette restart --yes --command 'if [ {role} = sentinel ]; then ssh {host} systemctl restart {service}
@@ -177,5 +183,5 @@ func interruptRestart(t *testing.T, f *harness.Fleet) {
 	if out := f.Run(harness.CodeOf(t, "how-to/failover.md", "Rolling restart", "")...); !strings.Contains(out, "3 processes to restart") {
 		t.Error("the run was not resumed")
 	}
-	harness.CheckStarts(t, f, 2)
+	f.CheckStarts(2)
 }

@@ -1,4 +1,4 @@
-package operations
+package hosts
 
 import (
 	"context"
@@ -10,12 +10,13 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/integration/internal/harness"
+	"github.com/vedette-ha/vedette/integration/internal/hosts"
 	link "github.com/vedette-ha/vedette/internal/client"
 )
 
 // fleetWriter is an application that appends numbers to a list through the hosts' proxy ports.
 type fleetWriter struct {
-	f    *harness.Fleet
+	f    *hosts.Fleet
 	stop func()
 
 	mu      sync.Mutex // guards what follows
@@ -24,15 +25,15 @@ type fleetWriter struct {
 	refused error // the first error reply that means a lockout
 }
 
-// StartWriter starts a writer, which runs until verify or the end of the test.
-func startWriter(f *harness.Fleet) *fleetWriter {
+// startWriter starts a writer, which runs until verify or the end of the test.
+func startWriter(f *hosts.Fleet) *fleetWriter {
 	ctx, cancel := context.WithCancel(f.T.Context())
 	var running sync.WaitGroup
 	w := &fleetWriter{f: f, stop: func() { cancel(); running.Wait() }}
 	f.T.Cleanup(w.stop)
 	running.Go(func() {
 		for next, attempt := 0, 0; ctx.Err() == nil; attempt++ {
-			err := w.write(ctx, fmt.Sprintf("127.0.2.%d:%s", 1+attempt%5, f.Ports["6380"]), &next)
+			err := w.write(ctx, fmt.Sprintf("10.0.0.%d:6380", 1+attempt%5), &next)
 			w.mu.Lock()
 			if w.lastErr = err; w.refused == nil && slices.ContainsFunc([]string{"WRONGPASS", "NOAUTH", "NOPERM"}, func(s string) bool { return strings.Contains(err.Error(), s) }) {
 				w.refused = err
@@ -47,7 +48,7 @@ func startWriter(f *harness.Fleet) *fleetWriter {
 
 // write writes on one connection until that fails. It never repeats a number.
 func (w *fleetWriter) write(ctx context.Context, addr string, next *int) error {
-	o, err := w.f.ApplicationLogin("server")
+	o, err := w.f.ApplicationLogin()
 	if err != nil {
 		return err
 	}

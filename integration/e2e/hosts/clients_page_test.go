@@ -1,4 +1,4 @@
-package clients
+package hosts
 
 import (
 	"fmt"
@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/vedette-ha/vedette/integration/internal/harness"
+	"github.com/vedette-ha/vedette/integration/internal/hosts"
 )
 
 // What the examples of docs/how-to/clients.md leave out.
@@ -37,15 +38,13 @@ class Example { public static void main(String[] args) throws Exception {
 
 // The examples in docs/how-to/clients.md write and read on the deployment that vedette init writes, and no server
 // or sentinel denies them a command.
-func TestClientsPage(t *testing.T) {
+func runClientsPage(t *testing.T, f *hosts.Fleet) {
 	harness.Need(t, "redis-cli")
-	harness.Parallel(t)
 	goBlocks := harness.CodeOf(t, "how-to/clients.md", "Go: go-redis and rueidis", "go")
-	f := harness.InstalledFleet(t)
 	save := func(file, program string) string {
 		// Longer timeouts keep a busy host from failing the examples.
 		patient := strings.NewReplacer("2 * time.Second", "time.Minute", "timeout=2", "timeout=60", "2, null, 0, 2", "60, null, 0, 60")
-		f.Check(os.WriteFile(filepath.Join(f.Dir, file), []byte(patient.Replace(f.Localize.Replace(program))), 0o600))
+		f.Check(os.WriteFile(filepath.Join(f.Dir, file), []byte(patient.Replace(program)), 0o600))
 		return "$FLEET/" + file
 	}
 	// Build without a timeout: it can take minutes on a busy host with a cold cache.
@@ -54,7 +53,7 @@ func TestClientsPage(t *testing.T) {
 		t.Fatalf("%v: %s", err, out)
 	}
 	setUp := harness.CodeOf(t, "how-to/clients.md", "Through a local proxy", "")[0] + harness.CodeOf(t, "how-to/clients.md", "Through the sentinels", "")[0]
-	if out := f.Run(setUp); !strings.HasPrefix(out, f.Master()+"\n") {
+	if out := f.Run(hosts.From("app1", setUp)); !strings.HasPrefix(out, f.Master()+"\n") {
 		t.Errorf("redis-cli does not print the master: %s", out)
 	}
 
@@ -77,7 +76,7 @@ func TestClientsPage(t *testing.T) {
 			if f.Command(example.probe).Run() != nil {
 				t.Skip("it is not installed")
 			}
-			if out, err := f.Try("vedette cli -e -h 10.0.0.1 -p 6380 del greeting\n" + setUp + example.command); err != nil || !strings.Contains(out, "\nhello") {
+			if out, err := f.Try(hosts.From("app1", "vedette cli -e -h 10.0.0.1 -p 6380 del greeting\n"+setUp+example.command)); err != nil || !strings.Contains(out, "\nhello") {
 				t.Errorf("%v: %s", err, out)
 			}
 		})

@@ -1,26 +1,24 @@
-package operations
+package hosts
 
 import (
 	"context"
 	"fmt"
 	"os"
 	"path/filepath"
-	"syscall"
 	"testing"
 	"time"
 
 	"github.com/vedette-ha/vedette/integration/internal/harness"
+	"github.com/vedette-ha/vedette/integration/internal/hosts"
 	link "github.com/vedette-ha/vedette/internal/client"
 	"github.com/vedette-ha/vedette/internal/reference/bundle"
 )
 
 // localCounter connects to the local proxy with only a password. The returned function increments a
 // counter on that connection, and fails the test on an error or an inexact count.
-func localCounter(f *harness.Fleet) func() {
+func localCounter(f *hosts.Fleet) func() {
 	f.T.Helper()
-	login, err := f.ApplicationLogin("server")
-	f.Check(err)
-	conn, err := link.Dial(f.T.Context(), "tcp", "127.0.0.1:"+f.Ports["6379"], link.Options{Password: login.Password})
+	conn, err := link.Dial(f.T.Context(), "tcp", hosts.LocalProxy, f.LocalLogin("app1"))
 	f.Check(err)
 	f.T.Cleanup(func() { conn.Close() })
 	key, want := fmt.Sprint("count:", time.Now().UnixNano()), int64(0)
@@ -35,21 +33,21 @@ func localCounter(f *harness.Fleet) func() {
 	}
 }
 
-// The master's host goes silent, as after a power failure. A request behind the local proxy gets its reply
+// The master's host loses power. A request behind the local proxy gets its reply
 // while the host is still gone.
-func loseMasterHost(_ *testing.T, f *harness.Fleet) {
+func loseMasterHost(_ *testing.T, f *hosts.Fleet) {
 	increment, host := localCounter(f), f.Master()
 	increment()
-	f.SignalHost(host, syscall.SIGSTOP)
+	f.PowerOff(host)
 	increment()
-	f.Run(harness.InstallApplication)
-	f.SignalHost(host, syscall.SIGKILL)
+	f.Run(hosts.InstallApplication)
 	increment()
-	f.Run("ssh " + host + " systemctl restart vedette-server vedette-sentinel")
+	f.PowerOn(host)
 }
 
 // A local proxy outlives all the hosts that its bundle lists.
-func replaceEveryHost(_ *testing.T, f *harness.Fleet) {
+func replaceEveryHost(_ *testing.T, f *hosts.Fleet) {
+	f.Add("10.0.0.4", "10.0.0.5", "10.0.0.6")
 	increment := localCounter(f)
 	for n := 1; n <= 3; n++ {
 		old, successor := fmt.Sprint("10.0.0.", n), fmt.Sprint("10.0.0.", n+3)
@@ -58,17 +56,17 @@ func replaceEveryHost(_ *testing.T, f *harness.Fleet) {
 		f.Run("vedette init --replace "+old+" "+successor, "ssh "+successor+" vedette install - < vedette-deploy/bundles/"+successor+".tar")
 		f.AwaitHealthy()
 	}
-	f.Run(harness.InstallApplication, "ssh app1 systemctl restart vedette-proxy-mymaster", harness.InstallApplication)
+	f.Run(hosts.InstallApplication, "ssh app1 systemctl restart vedette-proxy-mymaster", hosts.InstallApplication)
 }
 
 // A local proxy whose certificate has expired serves again after the renewal, without a restart.
-func renewLocalProxy(t *testing.T, f *harness.Fleet) {
+func renewLocalProxy(t *testing.T, f *hosts.Fleet) {
 	f.Run("cp -a vedette-deploy past")
 	past, err := bundle.Open(filepath.Join(f.Dir, "past"))
 	f.Check(err)
 	f.Check(past.Save(time.Now().AddDate(-3, 0, 0), false))
 	f.Fails("ssh app1 vedette install - < past/bundles/application.tar", "certificate is not valid", "Nothing was changed")
-	f.Run("tar -xf past/bundles/application.tar -C hosts/app1/etc/vedette-proxy/mymaster tls/proxy.pem")
+	f.Run("tar -xOf past/bundles/application.tar tls/proxy.pem > hosts/app1/etc/vedette-proxy/mymaster/tls/proxy.pem")
 	f.Eventually(func() error {
 		f.Run("vedette cli -e -h 10.0.0.1 -p 6379 client kill user local-proxy") // an open tunnel needs no certificate
 		if out, err := f.Try("timeout 5 ssh app1 vedette cli -p 6379 ping | grep NOAUTH"); err == nil {
@@ -76,12 +74,12 @@ func renewLocalProxy(t *testing.T, f *harness.Fleet) {
 		}
 		return nil
 	})
-	f.Run("vedette init --renew", harness.InstallApplication)
+	f.Run("vedette init --renew", hosts.InstallApplication)
 	f.CheckLocalProxy()
-	harness.CheckStarts(t, f, 1)
+	f.CheckStarts(1)
 
 	// A first installation with a stale password changes nothing.
 	f.Check(os.WriteFile(filepath.Join(f.Dir, "past/secrets/server-local-proxy.password"), []byte("stale"), 0o600))
 	f.Run("vedette init --renew --dir past")
-	f.Fails(`"$BINARY" install past/bundles/application.tar --root second --port 8379`, "secrets/server-local-proxy.password", "Nothing was changed")
+	f.Fails(`vedette install past/bundles/application.tar --root second --port 8379`, "secrets/server-local-proxy.password", "Nothing was changed")
 }

@@ -1,13 +1,14 @@
-package operations
+package hosts
 
 import (
 	"strings"
 	"testing"
 
 	"github.com/vedette-ha/vedette/integration/internal/harness"
+	"github.com/vedette-ha/vedette/integration/internal/hosts"
 )
 
-func changeSettingsAndUsers(t *testing.T, f *harness.Fleet) {
+func changeSettingsAndUsers(t *testing.T, f *hosts.Fleet) {
 	f.Fails("vedette config set maxmemory 4gb maxmemory-policy sometimes", "Nothing was changed")
 	f.Fails("vedette user delete replication", "the replicas could not log in")
 	f.Run("! vedette config get maxmemory | grep 4294967296")
@@ -19,7 +20,7 @@ func changeSettingsAndUsers(t *testing.T, f *harness.Fleet) {
 	done`)
 }
 
-func rotateApplicationPassword(t *testing.T, f *harness.Fleet) {
+func rotateApplicationPassword(t *testing.T, f *hosts.Fleet) {
 	steps := harness.CodeOf(t, "how-to/passwords.md", "Password rotation", "")
 	f.Run(steps[0], steps[0]) // a repeated command continues the rotation
 	f.Run(`file=vedette-deploy/application/secrets/server-default.password
@@ -29,7 +30,7 @@ func rotateApplicationPassword(t *testing.T, f *harness.Fleet) {
 	f.Fails("REDISCLI_AUTH=$(cat old.password) vedette cli -e -h 10.0.0.2 -p 6379 ping", "WRONGPASS")
 }
 
-func switchSites(t *testing.T, f *harness.Fleet) {
+func switchSites(t *testing.T, f *hosts.Fleet) {
 	f.Run(`for place in 10.0.0.1/east 10.0.0.2/east 10.0.0.3/west; do
 		vedette cli -e -h ${place%/*} -p 6379 config set availability-zone ${place#*/}
 		vedette cli -e -h ${place%/*} -p 6379 config rewrite
