@@ -208,6 +208,11 @@ func TestRelayLearnsNothing(t *testing.T) {
 	simulate(t, 2, 2, func(t *testing.T, b *testCluster) {
 		b.setSecret(theSecret, b.nodes...)
 		b.startAll()
+		// Learning a peer's key closes all idle connections, so it must precede the one through the relay.
+		for _, n := range b.nodes {
+			n.discover(b.nodes...)
+		}
+		b.await(20*time.Second, "formed", func() bool { return formed(b.nodes...) })
 		relay := b.net.Host("10.0.0.66")
 		ln, err := relay.Listen(":26379")
 		if err != nil {
@@ -217,7 +222,7 @@ func TestRelayLearnsNothing(t *testing.T) {
 		captured := make(chan []byte, 1)
 		go func() {
 			conn, err := ln.Accept()
-			if err != nil {
+			if ln.Close(); err != nil { // a second connection is refused, instead of waiting forever
 				return
 			}
 			defer conn.Close()
@@ -235,6 +240,7 @@ func TestRelayLearnsNothing(t *testing.T) {
 		if err != nil || g.ID != b.nodes[1].id || g.Addr != b.nodes[1].addr() {
 			t.Errorf("handshake through the relay: %+v, %v", g, err)
 		}
+		time.Sleep(time.Second) // the connection stays in the pool
 		if reply, _ := q.conns.Do(t.Context(), "10.0.0.66:26379", "SENTINEL", "RAFT", peerconn.SubHello); reply.Key == "" {
 			t.Error("the connection is not authenticated")
 		}
