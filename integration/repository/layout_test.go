@@ -144,7 +144,7 @@ func escapesConfinement(importer, imported string) bool {
 		"golang.org/x/exp/apidiff golang.org/x/tools/...":  "./integration/...",
 		"charm.land/bubbletea/...":                         "./cli/internal/top",
 		"github.com/blevesearch/...":                       "./server/search",
-		"github.com/coreos/go-systemd/...":                 "./cli/internal/systemd",
+		"github.com/coreos/go-systemd/...":                 "./cli/internal/systemd ./internal/platform/fdstore",
 		"github.com/minio/...":                             "./backup/internal/objects",
 		"github.com/prometheus/...":                        "./internal/web",
 		"github.com/redis/go-redis/...":                    "./integration/bench",

@@ -1,0 +1,162 @@
+package fdstore
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"net"
+	"os"
+	"slices"
+
+	"golang.org/x/sys/unix"
+)
+
+// A parcel is a socket pair whose receiving end is in the store. Connections wait in its queue, as descriptors in
+// transit. Receiving them removes them, so no second process can get them, even after a crash. And systemd, which
+// compares each new descriptor with all stored ones, has only one to keep.
+//
+// The first message has the state, as a file in memory, and the sending end, whose close would make systemd
+// discard the parcel. The other messages have the connections.
+
+const (
+	parcelName = "connections"
+	// maxRights is the number of descriptors that Linux accepts in one message.
+	maxRights = 253
+	// The data of a message is one of these bytes.
+	stateTag, connsTag = 'S', 'C'
+)
+
+var errIncomplete = errors.New("the stored connections are incomplete")
+
+// Parcel passes connections to the next process.
+type Parcel struct{ sender *os.File }
+
+// NewParcel adds an empty parcel to the store, and verifies that the store has kept it. The caller must close it.
+func (s *Store) NewParcel() (*Parcel, error) {
+	sender, receiver, err := socketPair()
+	if err != nil {
+		return nil, err
+	}
+	err = errors.Join(s.notify("FDSTORE=1\nFDNAME="+parcelName, receiver), receiver.Close())
+	if err == nil {
+		err = s.barrier()
+	}
+	if hangups, _ := unix.Poll([]unix.PollFd{{Fd: int32(descriptor(sender))}}, 0); err == nil && hangups > 0 {
+		err = ErrNotKept
+	}
+	if err != nil {
+		sender.Close()
+		return nil, err
+	}
+	return &Parcel{sender}, nil
+}
+
+// Fill adds the connections with the given descriptors, and their state. The caller must then close the
+// descriptors without using them again.
+func (p *Parcel) Fill(state []byte, conns []int) error {
+	f, err := memoryFile()
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	if _, err := f.Write(state); err != nil {
+		return err
+	}
+	err = p.send(stateTag, descriptor(f), descriptor(p.sender))
+	for chunk := range slices.Chunk(conns, maxRights) {
+		if err == nil {
+			err = p.send(connsTag, chunk...)
+		}
+	}
+	return err
+}
+
+func (p *Parcel) send(tag byte, fds ...int) error {
+	return os.NewSyscallError("sendmsg", unix.Sendmsg(descriptor(p.sender), []byte{tag}, unix.UnixRights(fds...), nil, unix.MSG_DONTWAIT))
+}
+
+// Close leaves the parcel to the store, which discards it if it is empty.
+func (p *Parcel) Close() { p.sender.Close() }
+
+// Take returns what the previous process has passed to [Parcel.Fill], if anything. If that process died meanwhile,
+// the last connections are missing. Take also closes the stored listeners that [Store.Listen] has not claimed.
+func (s *Store) Take() (state []byte, conns []net.Conn, err error) {
+	s.dropListeners()
+	for f := s.claim(parcelName); f != nil; f = s.claim(parcelName) {
+		if state == nil && err == nil {
+			state, conns, err = unpack(f)
+		}
+		f.Close()
+		s.remove(parcelName)
+	}
+	return state, conns, err
+}
+
+// unpack empties a parcel. After an error, it closes all connections.
+func unpack(parcel *os.File) (state []byte, conns []net.Conn, err error) {
+	for {
+		tag, files, failure := receive(parcel)
+		switch err = errors.Join(err, failure); {
+		case err != nil, tag == 0:
+		case tag == stateTag && state == nil && len(files) > 0:
+			state, err = io.ReadAll(io.NewSectionReader(files[0], 0, math.MaxInt64))
+		case tag == connsTag && state != nil:
+			conns, err = appendConns(conns, files)
+		default:
+			err = errIncomplete
+		}
+		if closeAll(files); tag == 0 {
+			break
+		}
+	}
+	if err != nil {
+		closeAll(conns)
+		return nil, nil, err
+	}
+	return state, conns, nil
+}
+
+func appendConns(conns []net.Conn, files []*os.File) ([]net.Conn, error) {
+	for _, f := range files {
+		nc, err := net.FileConn(f)
+		if err != nil {
+			return conns, err
+		}
+		conns = append(conns, nc)
+	}
+	return conns, nil
+}
+
+// receive returns the next message of a parcel. The tag is 0 if there is none.
+func receive(parcel *os.File) (tag byte, files []*os.File, err error) {
+	data, control := make([]byte, 1), make([]byte, unix.CmsgSpace(4*maxRights))
+	_, n, flags, _, err := unix.Recvmsg(descriptor(parcel), data, control, receiveFlags)
+	if err == unix.EAGAIN {
+		return 0, nil, nil
+	} else if err != nil {
+		return 0, nil, os.NewSyscallError("recvmsg", err)
+	}
+	if flags&unix.MSG_CTRUNC != 0 {
+		err = fmt.Errorf("%w: too many open files", errIncomplete)
+	}
+	return data[0], Attached(control[:n], parcelName), err
+}
+
+// Attached returns the descriptors in the control data of a message, as files with the given name.
+func Attached(control []byte, name string) (files []*os.File) {
+	messages, _ := unix.ParseSocketControlMessage(control) // the kernel has written them
+	for _, m := range messages {
+		fds, _ := unix.ParseUnixRights(&m)
+		for _, fd := range fds {
+			files = append(files, os.NewFile(uintptr(fd), name))
+		}
+	}
+	return files
+}
+
+func closeAll[T io.Closer](list []T) {
+	for _, c := range list {
+		c.Close()
+	}
+}
