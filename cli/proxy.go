@@ -48,7 +48,9 @@ heartbeats, /readyz and the lag behind --read-port (PROXY.TUNNEL, PING, HELLO an
 The --tls-*-file flags configure TLS for clients. --tls, --cacert and --cert configure it for
 data servers and sentinels. With --cert, the proxy must require client certificates too.
 
-On SIGTERM, the proxy stops listening and closes each connection as soon as it is idle.`
+On SIGTERM, the proxy finishes the requests in flight, but does not wait for blocking commands.
+Under systemd, it then hands its plaintext connections over to its next start, so that
+systemctl restart closes none. Otherwise it closes them.`
 
 func proxyFlags() []cli.Flag {
 	shared := deploymentFlags()

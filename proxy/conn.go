@@ -1,6 +1,7 @@
 package proxy
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -30,6 +31,7 @@ type conn struct {
 	session        *session.Session
 	client, server *socket
 	local          bool // the client is on this host
+	secured        bool // the client uses TLS
 	clientAddr     string
 	symptoms       connSymptoms
 
@@ -48,6 +50,10 @@ type conn struct {
 	leaving    bool // clients are no longer routed to addr
 	eof        bool // the client has sent everything
 	raw        bool // the session has forwarded untracked bytes
+
+	hangup     hangup
+	listenedAt time.Duration // when the client was last read, or its backpressure ended; 0 before that
+	stop       *session.Stop // nil before the shutdown
 
 	updatedAt time.Duration
 	buffered  int // this connection's share of loopStats.BufferedBytes
@@ -132,7 +138,10 @@ func (l *eventLoop) handle(s *socket, ev netpoll.Event) {
 		return
 	}
 	switch n, err := s.Read(l.readBuf); {
+	case err == nil && s == c.client && l.inputIsOutdated(c):
+		c.session.Close(session.Abandoned)
 	case err == nil && s == c.client:
+		c.listenedAt = l.now()
 		c.session.FromClient(l.readBuf[:n])
 	case err == nil:
 		c.heardAt, c.sentAt = l.now(), 0
@@ -144,6 +153,7 @@ func (l *eventLoop) handle(s *socket, ev netpoll.Event) {
 	default:
 		if l.noteClientEnd(c, err); !c.session.Idle() {
 			c.session.NoteSilence(netpoll.SilenceBeforeClose(s.Conn))
+			c.noticeHangup(l.now() - cmp.Or(c.listenedAt, l.now()))
 		}
 		// After a half-close, the client still reads. TLS can report that EOF twice.
 		if !errors.Is(err, io.EOF) || c.eof && netpoll.Broken(s.Conn) {
@@ -151,6 +161,7 @@ func (l *eventLoop) handle(s *socket, ev netpoll.Event) {
 		}
 		c.eof = true
 		c.session.ClientEOF()
+		l.cancelIfAbandoned(c)
 	}
 }
 
@@ -177,6 +188,7 @@ func (l *eventLoop) update(c *conn) {
 		return
 	}
 	c.updatedAt, c.trimmed = l.now(), false
+	awaitsHandover := c.stop != nil && l.stop.update(c, l.now())
 	switch {
 	case c.server.Conn == nil || s.Phase() != session.Detached:
 	case s.Cause() != "":
@@ -187,9 +199,6 @@ func (l *eventLoop) update(c *conn) {
 	}
 	if c.leaving && (c.waiting || s.CanMove() || l.now()-l.dialer.routedAt >= lingerTimeout) {
 		l.leave(c)
-	}
-	if l.stopAt != 0 && s.Idle() {
-		s.Close(session.Shutdown)
 	}
 	if s.Phase() == session.Detached {
 		l.setWaiting(c, true)
@@ -203,6 +212,8 @@ func (l *eventLoop) update(c *conn) {
 	c.client.flush(&s.ToClient)
 	if c.eof && s.Phase() == session.Passthrough && s.ToServer.Len() == 0 {
 		c.forwardEOF()
+	} else if session.Canceled(s) {
+		c.server.TryCloseWrite()
 	}
 	if l.shared.LowOnMemory {
 		s.Trim()
@@ -217,13 +228,18 @@ func (l *eventLoop) update(c *conn) {
 			return
 		}
 	case session.Detached:
-		l.enqueue(c)
+		if !awaitsHandover {
+			l.enqueue(c)
+		}
 	case session.Handshaking:
 		l.setWaiting(c, true)
 	default:
 		if c.waiting {
 			l.established(c)
 		}
+	}
+	if c.client.paused {
+		c.listenedAt = l.now()
 	}
 	c.client.pause(!s.WantsInput())
 	c.server.pause(!s.WantsReplies())
@@ -233,7 +249,7 @@ func (l *eventLoop) update(c *conn) {
 // schedule sets the time at which runTimers attends to c.
 func (l *eventLoop) schedule(c *conn) {
 	at := c.session.WakeAt()
-	if next := l.now() + closeCheckInterval; c.session.WatchesForClose() && (at == 0 || next < at) {
+	if next := l.now() + closeCheckInterval; (c.session.WatchesForClose() || c.mayCancel()) && (at == 0 || next < at) {
 		at = next
 	}
 	if at != 0 {
@@ -250,6 +266,10 @@ func (l *eventLoop) runTimers() {
 	l.timersRanAt = l.now()
 	for c, at := range l.timers.All() {
 		if at > l.now() {
+			continue
+		}
+		if l.cancelIfAbandoned(c); c.mayCancel() && c.session.WakeAt() == 0 && !c.session.WatchesForClose() {
+			l.schedule(c) // without an update, which would count as progress
 			continue
 		}
 		if c.session.WatchesForClose() && c.client.Conn != nil && netpoll.PeerClosed(c.client.Conn) {
@@ -310,6 +330,7 @@ func (l *eventLoop) remove(c *conn) {
 	c.server.close()
 	c.client.close()
 	l.conns.Delete(c)
+	l.stop.awaited.Delete(c)
 	l.release()
 	l.timers.Delete(c)
 	l.symptoms.clients.Collect(c.clientAddr, &c.symptoms.waits)

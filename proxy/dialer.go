@@ -7,7 +7,6 @@ import (
 	"errors"
 	"net"
 	"slices"
-	"strconv"
 	"sync"
 	"syscall"
 	"time"
@@ -46,8 +45,7 @@ type dialer struct {
 	subscribers, others, idle ordered.Map[*conn, struct{}] // FIFO queues of clients without an upstream connection
 	attempts                  int
 	running                   sync.WaitGroup
-	next                      int            // round-robin position in route.servers
-	restarts                  map[string]int // refused dials per address, each taken as a server restart
+	next                      int // round-robin position in route.servers
 
 	failure   string        // why the last attempt failed; empty if it succeeded
 	failures  int           // consecutive failed attempts
@@ -173,8 +171,8 @@ func (d *dialer) backOff(now time.Duration) {
 
 func (l *eventLoop) dial(ctx context.Context, c *conn) {
 	d := &l.dialer
-	if servers := l.route.servers; c.session.WantsCursorServer() {
-		c.addr = l.route.cursorServer()
+	if servers, wanted := l.route.servers, c.session.WantedServer(); wanted != "" {
+		c.addr = wanted
 	} else if !slices.Contains(servers, c.addr) {
 		d.next = (d.next + 1) % len(servers)
 		c.addr = servers[d.next]
@@ -242,7 +240,7 @@ func mayPresentCertificate(nc net.Conn) bool {
 func (l *eventLoop) connected(c *conn, u session.Upstream) {
 	d := &l.dialer
 	l.touch(c)
-	u.Addr, u.Server, u.Reconfigured = c.addr, c.addr+"#"+strconv.Itoa(d.restarts[c.addr]), l.readOnly && l.now() < d.reconfiguredUntil
+	u.Addr, u.Server, u.Reconfigured = c.addr, l.shared.ProcessAt(c.addr), l.readOnly && l.now() < d.reconfiguredUntil
 	c.session.Connect(u)
 }
 
@@ -258,7 +256,7 @@ func (l *eventLoop) noteRestart(addr string, err error) {
 	if !errors.Is(err, syscall.ECONNREFUSED) {
 		return
 	}
-	if l.dialer.restarts[addr]++; addr == l.route.master {
+	if l.shared.NoteRestart(addr); addr == l.route.master {
 		l.shared.NoteNewMaster()
 	}
 	if s := l.tunnels.servers.Get(addr); s != nil {

@@ -44,7 +44,7 @@ func startProxiedSet(t *testing.T, tune func(*proxy.Options), sentinelRules ...a
 	return s
 }
 
-func (s *proxiedSet) startProxy(tune func(*proxy.Options)) {
+func (s *proxiedSet) startProxy(tune func(*proxy.Options)) (stop func(), stopped chan struct{}) {
 	t := s.t
 	o := proxy.Options{Master: s.Name, Sentinels: s.SentinelAddrs()[:1], Sentinel: client.Options{Dial: s.Dial}, DialServer: s.Dial,
 		Bind: []string{"10.9.0.1"}, Port: 6380, ReadPort: 6381, HTTPPort: 80, Threads: 2, Log: zerolog.Nop(),
@@ -54,14 +54,17 @@ func (s *proxiedSet) startProxy(tune func(*proxy.Options)) {
 	if tune != nil {
 		tune(&o)
 	}
-	var running sync.WaitGroup
-	t.Cleanup(running.Wait)
-	running.Go(func() {
-		if err := proxy.New(o).Run(t.Context()); err != nil {
+	ctx, stop := context.WithCancel(t.Context())
+	stopped = make(chan struct{})
+	t.Cleanup(func() { <-stopped })
+	go func() {
+		defer close(stopped)
+		if err := proxy.New(o).Run(ctx); err != nil {
 			t.Error(err)
 		}
-	})
+	}()
 	time.Sleep(1100 * time.Millisecond)
+	return stop, stopped
 }
 
 func (s *proxiedSet) connect(dial client.DialFunc, addr string) func(args ...any) resp.Value {

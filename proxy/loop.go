@@ -3,6 +3,7 @@ package proxy
 import (
 	"context"
 	"crypto/rand"
+	"crypto/tls"
 	"maps"
 	"net"
 	"sync"
@@ -57,7 +58,8 @@ type eventLoop struct {
 	peak        bufferPeak
 	sweptAt     time.Duration
 	symptoms    loopSymptoms
-	stopAt      time.Duration // end of a graceful shutdown; 0 while serving
+	stall       loopStall
+	stop        loopStop
 
 	clients atomic.Int64 // including those in the inbox
 	// resubscribedOn is the master on which no subscriber waits for a connection; nil if one does.
@@ -87,7 +89,7 @@ type loopStats struct {
 func newEventLoop(p *port, shared *session.Shared, maxMemory int) (*eventLoop, error) {
 	l := &eventLoop{port: p, opts: p.opts, readOnly: p.readOnly, maxMemory: maxMemory, inbox: make(chan func(), inboxSize),
 		done: make(chan struct{}), started: p.started, shared: shared, readBuf: make([]byte, readBytes)}
-	l.stats.Closed, l.dialer.restarts = map[session.Reason]uint64{}, map[string]int{}
+	l.stats.Closed, l.stop.finished = map[session.Reason]uint64{}, make(chan struct{})
 	l.sampledLog = l.opts.Log.Sample(&zerolog.BurstSampler{Burst: 10, Period: 10 * time.Second})
 	if l.opts.Listen != nil {
 		l.poller = netpoll.NewChannelPoller()
@@ -141,16 +143,18 @@ func (l *eventLoop) ended() bool {
 	}
 }
 
-// run is the event loop. It returns when the last client has left after shutdown. ctx is for dialing.
+// run is the event loop. It returns at the end of the shutdown. ctx is for dialing.
 func (l *eventLoop) run(ctx context.Context) error {
 	defer l.cleanUp()
 	var events []netpoll.Event
-	for l.stopAt == 0 || l.conns.Len() > 0 && l.now() < l.stopAt {
+	for !l.advanceStop() {
 		var err error
-		if events, err = l.poller.Wait(events[:0], l.pollTimeout()); err != nil {
+		previous, timeout := l.now(), l.pollTimeout()
+		if events, err = l.poller.Wait(events[:0], timeout); err != nil {
 			return err
 		}
 		l.shared.Now = time.Since(l.started)
+		l.stall.observe(previous, l.now(), timeout)
 		for _, ev := range events {
 			if s, ok := ev.Owner.(*socket); ok && s.Conn != nil {
 				l.handle(s, ev)
@@ -179,7 +183,7 @@ func (l *eventLoop) pollTimeout() time.Duration {
 		return 0
 	case l.dialer.queued() > 0:
 		return probeInterval
-	case l.timers.Len() > 0:
+	case l.timers.Len() > 0, l.stop.step != serving:
 		return timerResolution
 	case l.conns.Len()+l.closing.Len()+l.tunnels.servers.Len() > 0, l.peak.bytes >= minReleasedBytes, l.symptoms.clients.Watching():
 		return sweepInterval
@@ -202,22 +206,16 @@ func (l *eventLoop) updateDirty() {
 	l.dirty = l.dirty[:0]
 }
 
-// shutdown closes each connection as soon as it is idle, and the rest after the drain timeout.
-func (l *eventLoop) shutdown() {
-	l.stopAt = l.now() + l.opts.DrainTimeout
-	for c := range l.conns.All() {
-		l.touch(c)
-	}
-}
-
 func (l *eventLoop) cleanUp() {
 	close(l.done)
 	l.posting.Lock()
 	l.runInbox()
 	l.posting.Unlock()
 	for _, c := range l.conns.Keys() {
-		c.session.Close(session.Shutdown)
-		l.remove(c)
+		if !l.save(c) {
+			c.session.Close(session.Shutdown)
+			l.remove(c)
+		}
 	}
 	l.closing.trim(l.now(), 0)
 	l.closeTunnels()
@@ -235,21 +233,31 @@ func (l *eventLoop) add(nc net.Conn) {
 		return
 	}
 	l.closing.trim(l.now(), free/len(l.port.loops)) // they use file descriptors too
-	addr := clientAddr(nc)
-	c := &conn{client: new(socket), server: new(socket), clientAddr: addr, local: frontend.IsLocal(nc), session: session.New(l.shared, session.Config{
-		ClientAddr: addr, Secret: rand.Text(), ReadOnly: l.readOnly, CloseSubscribers: l.opts.CloseSubscribers,
-		CertificateNames: string(tlsconfig.ClientNamesOf(nc)),
-	})}
+	cfg := l.sessionConfig()
+	cfg.ClientAddr, cfg.Secret, cfg.CertificateNames = clientAddr(nc), rand.Text(), string(tlsconfig.ClientNamesOf(nc))
+	_, secured := nc.(*tls.Conn)
+	if l.register(&conn{session: session.New(l.shared, cfg), local: frontend.IsLocal(nc), secured: secured}, nc) {
+		l.symptoms.clients.Connected(cfg.ClientAddr)
+	}
+}
+
+func (l *eventLoop) sessionConfig() session.Config {
+	return session.Config{ReadOnly: l.readOnly, CloseSubscribers: l.opts.CloseSubscribers}
+}
+
+// register starts serving c, which is already counted as a client, on nc.
+func (l *eventLoop) register(c *conn, nc net.Conn) bool {
+	c.client, c.server, c.clientAddr = new(socket), new(socket), c.session.ClientAddr()
 	if err := c.client.open(l.poller, nc, c); err != nil {
 		l.opts.Log.Warn().Err(err).Msg("Failed to register a client connection")
 		l.release()
-		return
+		return false
 	}
 	c.session.Hold(l.route.draining)
 	l.conns.Set(c, struct{}{})
 	l.stats.Accepted++
-	l.symptoms.clients.Connected(addr)
 	l.touch(c)
+	return true
 }
 
 // release stops counting a client.

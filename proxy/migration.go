@@ -37,8 +37,8 @@ func newMigrationTarget(o Options) *Proxy {
 	return New(o)
 }
 
-// followMigration starts the target's router, if there is a target. x.router must not be running yet.
-func (x *Proxy) followMigration(ctx context.Context, running *sync.WaitGroup, fail func(error)) {
+// followMigration creates the target's router, if there is a target. x.router must not be running yet.
+func (x *Proxy) followMigration(fail func(error)) {
 	t := x.target
 	if t == nil {
 		return
@@ -46,17 +46,22 @@ func (x *Proxy) followMigration(ctx context.Context, running *sync.WaitGroup, fa
 	t.router = newRouter(&t.opts, x.ports, fail)
 	m := &migration{source: x.router, target: t.router, serving: x.router, routes: map[*router][]route{}}
 	t.router.relay, t.router.names, t.router.migration, x.router.migration = t.relay, t.names, m, m
-	running.Go(func() { t.router.run(ctx) })
-	running.Go(func() { t.relay.Run(ctx) })
+}
+
+// sides returns x, and the target of its migration if there is one.
+func (x *Proxy) sides() []*Proxy {
+	if x.target == nil {
+		return []*Proxy{x}
+	}
+	return []*Proxy{x, x.target}
 }
 
 // leave tells the sentinels of both sides that the proxy is shutting down.
 func (x *Proxy) leave(ctx context.Context) {
 	var leaving sync.WaitGroup
-	if x.router.migration != nil {
-		leaving.Go(func() { x.target.router.leave(ctx) })
+	for _, side := range x.sides() {
+		leaving.Go(func() { side.router.leave(ctx) })
 	}
-	x.router.leave(ctx)
 	leaving.Wait()
 }
 

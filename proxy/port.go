@@ -36,6 +36,8 @@ type port struct {
 	loops     []*eventLoop
 	clients   atomic.Int64           // those that count toward Options.MaxClients
 	selfCheck atomic.Pointer[string] // source address of the running checkReachable, which is no client
+	// stopListening closes the listeners, and returns once all accepted clients are with the event loops.
+	stopListening func()
 }
 
 func newPort(opts *Options, readOnly bool) (*port, error) {
@@ -58,6 +60,13 @@ func newPort(opts *Options, readOnly bool) (*port, error) {
 		p.loops = append(p.loops, l)
 	}
 	return p, nil
+}
+
+func (p *port) number() int {
+	if p.readOnly {
+		return p.opts.ReadPort
+	}
+	return p.opts.Port
 }
 
 func loopsOf(ports []*port) (loops []*eventLoop) {

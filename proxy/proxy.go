@@ -6,7 +6,8 @@
 //
 // Reading order: proxy.go, router.go, topology.go and sentinel_link.go (following the sentinels),
 // route.go, port.go, loop.go, conn.go, dialer.go, tunnels.go, heartbeat.go (drains), probe.go, replicas.go (read
-// port), liveness.go, self_check.go, symptoms.go, relay.go, names.go, memory.go, upstream_close.go, migration.go.
+// port), liveness.go, self_check.go, symptoms.go, relay.go, names.go, memory.go, upstream_close.go, hangup.go,
+// shutdown.go, handover.go, migration.go.
 package proxy
 
 import (
@@ -24,6 +25,7 @@ import (
 
 	"github.com/vedette-ha/vedette/internal/client"
 	"github.com/vedette-ha/vedette/internal/frontend"
+	"github.com/vedette-ha/vedette/internal/platform/fdstore"
 	"github.com/vedette-ha/vedette/internal/resolver"
 	"github.com/vedette-ha/vedette/internal/resume"
 	"github.com/vedette-ha/vedette/internal/web"
@@ -95,6 +97,8 @@ type Options struct {
 	Admit func(nc net.Conn) error
 	// Listen replaces TCP with an in-memory network, for tests.
 	Listen func(ctx context.Context, host string, port, backlog int) (net.Listener, error)
+	// Store, if set, keeps the listeners and the plaintext connections open across a restart.
+	Store *fdstore.Store
 
 	HoldTimeout      time.Duration // how long a client waits for a server before it is disconnected
 	DrainTimeout     time.Duration // how long a shutdown waits for requests and transactions
@@ -132,6 +136,8 @@ type Proxy struct {
 	relay  *relay.Dialer
 	names  names
 	target *Proxy // follows Options.MigrateTo, and has no ports of its own; nil without it
+
+	serving sync.WaitGroup // the event loops
 }
 
 // New returns a proxy that is ready to run.
@@ -158,7 +164,7 @@ func New(o Options) *Proxy {
 	return &Proxy{opts: o, relay: dialer, names: names, target: target}
 }
 
-// Run serves clients until ctx is canceled, and then drains them.
+// Run serves clients until ctx is canceled, and then hands them over or closes them.
 func (x *Proxy) Run(ctx context.Context) error {
 	ctx, shutDown := context.WithCancel(ctx)
 	defer shutDown()
@@ -170,59 +176,67 @@ func (x *Proxy) Run(ctx context.Context) error {
 			shutDown()
 		}
 	}
-	var serving, helpers sync.WaitGroup
+	// The background context outlives ctx, because the proxy serves clients during most of its shutdown.
+	background, stop := context.WithCancel(context.WithoutCancel(ctx))
+	var helpers sync.WaitGroup
 	for i, number := range []int{x.opts.Port, x.opts.ReadPort} {
-		if number != 0 && ctx.Err() == nil {
-			fail(x.openPort(ctx, number, i == 1, &serving, fail))
+		if number != 0 && failure == nil {
+			fail(x.openPort(background, i == 1))
 		}
 	}
-	// The background context outlives ctx, because clients that finish their requests during shutdown
-	// still need the sentinels and new upstream connections.
-	background, stop := context.WithCancel(context.WithoutCancel(ctx))
 	x.router = newRouter(&x.opts, x.ports, fail)
 	x.router.relay, x.router.names = x.relay, x.names
+	x.followMigration(fail)
 	httpPort := x.newHTTPPort(ctx.Done())
-	if ctx.Err() == nil {
-		x.followMigration(background, &helpers, fail)
-		helpers.Go(func() { x.router.run(background) })
-		helpers.Go(func() { x.relay.Run(background) })
-		helpers.Go(func() { x.checkSelf(ctx) })
-		helpers.Go(func() { x.reportAlive(background) })
+	if failure == nil {
 		fail(httpPort.Open(background, x.opts.HTTPPort, nil))
 	}
+	for _, side := range x.sides() {
+		helpers.Go(func() { side.router.run(background) })
+		helpers.Go(func() { side.relay.Run(background) })
+	}
+	if x.opts.Store != nil {
+		x.takeOver()
+	}
+	for _, l := range loopsOf(x.ports) {
+		x.serving.Go(func() { fail(l.run(background)) })
+	}
+	helpers.Go(func() { x.checkSelf(ctx) })
+	helpers.Go(func() { x.reportAlive(background) })
 	if ctx.Err() == nil && x.opts.Ready != nil {
 		x.opts.Ready()
 	}
-	serving.Wait()
-	x.leave(background)
+	<-ctx.Done()
+	x.shutDown(background)
 	httpPort.Close()
 	stop()
 	helpers.Wait()
 	return failure
 }
 
-// openPort listens on a port and runs its event loops in serving, until ctx is canceled.
-func (x *Proxy) openPort(ctx context.Context, number int, readOnly bool, serving *sync.WaitGroup, fail func(error)) error {
+// openPort adds a port, and accepts its clients. They wait for its event loops.
+func (x *Proxy) openPort(ctx context.Context, readOnly bool) error {
 	p, err := newPort(&x.opts, readOnly)
 	if err != nil {
 		return err
 	}
 	x.ports = append(x.ports, p)
-	for _, l := range p.loops {
-		serving.Go(func() { fail(l.run(context.WithoutCancel(ctx))) })
-	}
-	listeners := frontend.NewListeners(&x.opts.Log)
-	listeners.TLSHandshake, listeners.OnAccept, listeners.Listen = limitHandshakes(&x.opts), p.admit, x.opts.Listen
-	listeners.LoadBalancers = x.opts.LoadBalancers
-	err = listeners.Open(ctx, x.opts.listenConfig(number, readOnly))
-	serving.Go(func() {
-		<-ctx.Done()
+	listeners := x.newListeners()
+	listeners.TLSHandshake, listeners.OnAccept, listeners.LoadBalancers = limitHandshakes(&x.opts), p.admit, x.opts.LoadBalancers
+	ctx, abortHandshakes := context.WithCancel(ctx)
+	p.stopListening = func() {
+		abortHandshakes()
 		listeners.Close()
-		for _, l := range p.loops {
-			l.post(l.shutdown)
-		}
-	})
-	return err
+	}
+	return listeners.Open(ctx, x.opts.listenConfig(p.number(), readOnly))
+}
+
+func (x *Proxy) newListeners() *frontend.Listeners {
+	listeners := frontend.NewListeners(&x.opts.Log)
+	if listeners.Listen = x.opts.Listen; x.opts.Store != nil {
+		listeners.Reuse = x.opts.Store.Listen
+	}
+	return listeners
 }
 
 // limitHandshakes returns o.TLSHandshake, limited to MaxClients pending handshakes. They use file
@@ -243,8 +257,7 @@ func limitHandshakes(o *Options) web.HandshakeFunc {
 }
 
 func (x *Proxy) newHTTPPort(stopping <-chan struct{}) *web.Port {
-	listeners := frontend.NewListeners(&x.opts.Log)
-	listeners.Listen = x.opts.Listen
+	listeners := x.newListeners()
 	return &web.Port{
 		Log:           x.opts.Log,
 		LoadBalancers: x.opts.LoadBalancers,

@@ -22,14 +22,12 @@ type route struct {
 	lossless       bool // the planned failover that has just ended is proven to have lost no write
 	drainTimedOut  bool // that failover has switched the master without waiting for all proxies
 
-	identity session.Master // tells the master from another process at its address
+	identity  session.Master // tells the master from another process at its address
+	inherited bool           // master is the last one that the previous process knew
 
 	side      *Options // in a migration, how to reach these servers
 	migrating bool     // a cutover or rollback is closing or opening a side
 }
-
-// cursorServer returns the server for requests with cursors. Proxies of one zone agree on it.
-func (r route) cursorServer() string { return r.servers[0] }
 
 // reconfigureTime is how long after a failover sentinels may disconnect the clients of a replica.
 const reconfigureTime = time.Minute
@@ -37,6 +35,9 @@ const reconfigureTime = time.Minute
 // setRoute applies a new route. It runs on the event loop.
 func (l *eventLoop) setRoute(r route) {
 	old, d := l.route, &l.dialer
+	if old.inherited && r.master == "" {
+		return
+	}
 	l.route = r
 	l.shared.Draining, l.shared.ReplacedWithin, l.shared.MasterFailing = r.draining, r.replacedWithin, r.failing
 	l.shared.Master = r.identity
@@ -44,7 +45,7 @@ func (l *eventLoop) setRoute(r route) {
 		l.shared.NoteNewMaster() // hides the errors of a fence
 	}
 	if len(r.servers) > 0 {
-		l.shared.SetCursorServer(r.cursorServer())
+		l.shared.SetServers(r.servers)
 	}
 	if old.master != "" && old.master != r.master {
 		d.reconfiguredUntil = l.now() + reconfigureTime

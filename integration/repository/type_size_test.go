@@ -29,7 +29,7 @@ func outsizedTypes() map[string]typeSize {
 		"failover/internal/monitor.ReplicaSet": {118, 19},
 		"failover/internal/sequence.Sequence":  {135, 14},
 		"internal/diagnosis.checker":           {177, 4},
-		"proxy/internal/session.Session":       {135, 24},
+		"proxy/internal/session.Session":       {134, 24},
 		"replication.Node":                     {210, 20},
 		"sentinel.Sentinel":                    {106, 44},
 		"sentinel.loop":                        {107, 27},

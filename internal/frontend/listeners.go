@@ -54,6 +54,8 @@ type Listeners struct {
 	// an optional address is then ignored, because a custom transport may treat several addresses as
 	// one.
 	Listen func(ctx context.Context, host string, port, backlog int) (net.Listener, error)
+	// Reuse returns a listener for an address that is already open, or else calls open. By default there is none.
+	Reuse func(address string, open func() (net.Listener, error)) (net.Listener, error)
 	// LoadBalancers must begin each connection with a PROXY protocol header. Set it before Open or Use.
 	LoadBalancers proxyproto.Senders
 
@@ -74,7 +76,8 @@ type Listeners struct {
 // NewListeners returns a Listeners with no open sockets.
 func NewListeners(log *zerolog.Logger) *Listeners {
 	return &Listeners{log: log, signals: signals.Of(log), handshakes: tlsconfig.NewHandshakeTracker(log), open: map[int][]net.Listener{},
-		headerFailures: &zerolog.BurstSampler{Burst: 5, Period: time.Minute}}
+		headerFailures: &zerolog.BurstSampler{Burst: 5, Period: time.Minute},
+		Reuse:          func(_ string, open func() (net.Listener, error)) (net.Listener, error) { return open() }}
 }
 
 // portListener is a newly opened listener and its configured port, or 0 if it has none.
@@ -89,7 +92,8 @@ func (l *Listeners) Open(ctx context.Context, cfg ListenConfig) error {
 	// Open the Unix socket last: if another server already has the TCP port, its socket file must not
 	// be replaced.
 	if err == nil && cfg.UnixSocket != "" {
-		if l.unix, err = netpoll.ListenUnix(cfg.UnixSocket, cfg.UnixSocketPerm); err != nil {
+		open := func() (net.Listener, error) { return netpoll.ListenUnix(cfg.UnixSocket, cfg.UnixSocketPerm) }
+		if l.unix, err = l.Reuse(fmt.Sprintf("%s %o", cfg.UnixSocket, cfg.UnixSocketPerm), open); err != nil {
 			err = fmt.Errorf("Failed opening Unix socket: bind: %w", errno.Error(err))
 		}
 		fresh = append(fresh, portListener{l.unix, 0})
@@ -161,7 +165,9 @@ func (l *Listeners) ListenOn(ctx context.Context, cfg ListenConfig, port int) (l
 	}
 	for _, addr := range cfg.Bind {
 		addr, optional := strings.CutPrefix(addr, "-")
-		ln, err := listen(ctx, strings.TrimSuffix(addr, "*"), port, cfg.Backlog) // "*" and "::*" are the wildcard addresses
+		ln, err := l.Reuse(fmt.Sprintf("%s:%d", addr, port), func() (net.Listener, error) {
+			return listen(ctx, strings.TrimSuffix(addr, "*"), port, cfg.Backlog) // "*" and "::*" are the wildcard addresses
+		})
 		if err == nil {
 			lns = append(lns, ln)
 			continue

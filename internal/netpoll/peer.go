@@ -29,3 +29,13 @@ func (p *Poller) HungUp(c Conn) bool {
 	}
 	return p.socketHungUp(c)
 }
+
+// Peer is the state of a peer that sends nothing more.
+type Peer uint8
+
+// The states.
+const (
+	PeerUnknown Peer = iota
+	PeerReading      // it has closed only its sending side
+	PeerGone
+)

@@ -28,3 +28,9 @@ func fdBroken(int) bool { return false }
 func disableLinger(Conn) {}
 
 func limitUnsent(Conn, int) {}
+
+// PeerOf returns PeerUnknown: only Linux reports the state of a local peer.
+func PeerOf(Conn) Peer { return PeerUnknown }
+
+// InputAge returns false: only Linux reports when a connection's segments arrived.
+func InputAge(Conn) (age time.Duration, ok bool) { return 0, false }

@@ -11,6 +11,7 @@ import (
 	"github.com/vedette-ha/vedette/cli/internal/systemd"
 	"github.com/vedette-ha/vedette/internal/exits"
 	"github.com/vedette-ha/vedette/internal/frontend"
+	"github.com/vedette-ha/vedette/internal/platform/fdstore"
 	"github.com/vedette-ha/vedette/proxy"
 )
 
@@ -49,6 +50,7 @@ func (s *Service) RunJob(ctx context.Context, job func() error, check func(conte
 
 // RunProxy runs a proxy until ctx is done. Meanwhile, check is part of the check of the next start.
 func (s *Service) RunProxy(ctx context.Context, o proxy.Options, check func(context.Context) error) error {
+	o.Store = fdstore.Open()
 	defer s.watch(ctx, check)()
 	p := &s.p
 	o.MaxClients = limitProxyClients(&o, frontend.MaxClientsForFileLimit())

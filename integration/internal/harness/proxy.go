@@ -11,18 +11,55 @@ import (
 
 	"github.com/vedette-ha/vedette/internal/platform/child"
 	"github.com/vedette-ha/vedette/internal/reference"
+	"github.com/vedette-ha/vedette/internal/testsupport/fdstoretest"
 )
 
 // Proxy is a running vedette proxy.
 type Proxy struct {
 	*Process
 	URL string // base URL of the proxy's HTTP port
+	// Store is set by [Set.AddRestartableProxy].
+	Store *fdstoretest.Manager
 }
 
 // AddProxy starts a local proxy for a set on loopback, and waits until it has reached the master. Its clients
 // need no TLS. [Dial] and [Query] log in to it as the application.
 func (s *Set) AddProxy(args ...string) Proxy {
 	s.T.Helper()
+	return s.defineProxy(args).launch()
+}
+
+// AddRestartableProxy is like AddProxy, but gives the proxy a file descriptor store, as its systemd unit does.
+func (s *Set) AddRestartableProxy(args ...string) Proxy {
+	s.T.Helper()
+	x := s.defineProxy(args)
+	x.Store = fdstoretest.Start(s.T, 64)
+	x.Env = append(x.Env, "NOTIFY_SOCKET="+x.Store.Socket)
+	x.Wrap("sh", "-c", `LISTEN_PID=$$ exec "$0" "$@"`)
+	return x.launch()
+}
+
+// HandOver restarts the proxy as systemctl restart does.
+func (x Proxy) HandOver() {
+	x.T.Helper()
+	Equal(x.T, x.Stop(), 0)
+	x.StartFromStore()
+}
+
+// StartFromStore starts a proxy that has exited, with the descriptors in its store.
+func (x Proxy) StartFromStore() {
+	x.T.Helper()
+	x.Files = x.Store.Files()
+	var names []string
+	for _, f := range x.Files {
+		names = append(names, f.Name())
+	}
+	x.Env = append(x.Env, fmt.Sprint("LISTEN_FDS=", len(names)), "LISTEN_FDNAMES="+strings.Join(names, ":"))
+	x.Start()
+	x.Get("/healthz")
+}
+
+func (s *Set) defineProxy(args []string) Proxy {
 	port, httpPort := FreePort(s.T), strconv.Itoa(FreePort(s.T))
 	p := &Process{T: s.T, Name: fmt.Sprint("proxy ", port), Process: child.Process{Program: Vedette, Port: port, Dir: s.T.TempDir(),
 		Env: s.profileEnv(reference.LocalProxyUser, reference.SentinelLocalProxy, reference.ServerLocalProxy),
@@ -35,8 +72,12 @@ func (s *Set) AddProxy(args ...string) Proxy {
 	if s.spec.has(reference.Users) {
 		p.login = []string{"AUTH", s.Password()}
 	}
-	p.Launch()
-	x := Proxy{p, "http://127.0.0.1:" + httpPort}
+	return Proxy{Process: p, URL: "http://127.0.0.1:" + httpPort}
+}
+
+func (x Proxy) launch() Proxy {
+	x.T.Helper()
+	x.Launch()
 	x.Get("/readyz")
 	return x
 }

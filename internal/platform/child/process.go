@@ -27,8 +27,9 @@ type Process struct {
 	Env     []string // added to the parent's environment
 	Unset   []string // prefixes of the parent's variables to leave out
 	Port    int
-	Dir     string // working directory
-	Output  Output // stdout and stderr; if nil, they go to Dir/log
+	Dir     string     // working directory
+	Output  Output     // stdout and stderr; if nil, they go to Dir/log
+	Files   []*os.File // inherited as descriptors 3 and up
 
 	cmd  *exec.Cmd     // nil before the first start
 	done chan struct{} // closed when the process has ended
@@ -59,7 +60,7 @@ func Launch(cmd *exec.Cmd) (done chan struct{}, err error) {
 func (p *Process) Start() error {
 	cmd := exec.Command(p.Program, p.Args...)
 	cmd.Dir, cmd.Env = p.Dir, append(slices.DeleteFunc(os.Environ(), p.isUnset), p.Env...)
-	if p.Output != nil {
+	if cmd.ExtraFiles = p.Files; p.Output != nil {
 		cmd.Stdout, cmd.Stderr = p.Output, p.Output
 	} else {
 		log, err := os.OpenFile(p.logFile(), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)

@@ -32,6 +32,7 @@ const (
 	kindWatch
 	kindUnwatch
 	kindScan
+	kindIdentifier // issues or uses a search cursor or a client ID
 	kindEval
 	kindEvalSHA
 	kindScriptLoad
@@ -62,6 +63,8 @@ type class struct {
 	quick      bool // it is too fast to hang a server
 }
 
+func (c class) hasIdentifiers() bool { return c.usesCursor || c.kind == kindIdentifier }
+
 // classTable maps upper-case command names, such as "GET" and "CLIENT KILL", to their classes.
 type classTable map[string]class
 
@@ -90,6 +93,7 @@ func newClassTable() classTable {
 		kindTracking: "CLIENT TRACKING", kindCaching: "CLIENT CACHING", kindScan: "SCAN,HSCAN,SSCAN,ZSCAN",
 		kindEval: "EVAL,EVAL_RO", kindEvalSHA: "EVALSHA,EVALSHA_RO", kindScriptLoad: "SCRIPT LOAD", kindScriptFlush: "SCRIPT FLUSH",
 		kindWait: "WAIT,WAITAOF", kindAuth: "AUTH", kindHello: "HELLO", kindReset: "RESET", kindQuit: "QUIT",
+		kindIdentifier:  "FT.CURSOR,FT.CURSOR READ,FT.CURSOR DEL,CLIENT ID,CLIENT INFO,CLIENT LIST,CLIENT KILL,CLIENT UNBLOCK",
 		kindSubscribe:   "SUBSCRIBE,PSUBSCRIBE,SSUBSCRIBE,UNSUBSCRIBE,PUNSUBSCRIBE,SUNSUBSCRIBE",
 		kindPassthrough: "MONITOR,SYNC,PSYNC,REPLCONF,CLIENT REPLY,SCRIPT DEBUG,PROXY.ATTACH,PROXY.TUNNEL,POST,HOST:",
 	} {
@@ -134,8 +138,8 @@ func (t classTable) classify(args [][]byte) class {
 		c.kind = kindPlain
 	case c.kind == kindTracking:
 		c.usesCursor = slices.ContainsFunc(args, func(arg []byte) bool { return resp.Is(arg, "REDIRECT") })
-	case string(name) == "FT.AGGREGATE":
-		c.usesCursor = slices.ContainsFunc(args, func(arg []byte) bool { return resp.Is(arg, "WITHCURSOR") })
+	case string(name) == "FT.AGGREGATE" && slices.ContainsFunc(args, func(arg []byte) bool { return resp.Is(arg, "WITHCURSOR") }):
+		c.kind, c.usesCursor = kindIdentifier, true
 	}
 	return c
 }

@@ -82,14 +82,16 @@ func (d *driver) runWithCuts(r *rand.Rand, program []byte) {
 			cuts++
 			late()
 			late = func() { _, _ = conn.Write(out); conn.Close() }
-			d.Leave(false)
+			if r.IntN(2) == 0 || !d.handOver() {
+				d.Leave(false)
+			}
 		}
 	}
 	late()
 	d.conn.Close()
 }
 
-// Broken connections change neither replies nor data. With Redis the session may close instead, after a
+// Broken connections and restarts of the proxy change neither replies nor data. With Redis the session may close instead, after a
 // prefix of the replies.
 func TestRandomPrograms(t *testing.T) {
 	clientID := regexp.MustCompile(`id\r\n:\d+`)

@@ -305,8 +305,8 @@ func (s *Session) restoreTransaction() {
 			return
 		case r.kind == kindEvalSHA:
 			s.requeueEvalSHA(one)
-		case r.kind == kindScan:
-			s.askEncoded(s.checkRestored, s.restartStaleScan(one))
+		case r.hasIdentifiers():
+			s.askEncoded(s.checkRestored, s.withValidIdentifiers(r.kind, one))
 		default:
 			s.askEncoded(s.checkRestored, one)
 		}

@@ -145,7 +145,7 @@ func (s *Session) collectRefusal(reply []byte) {
 // connection, that takes a new connection.
 func (s *Session) retryRefused() {
 	keepsState := s.state.multi == nil && s.state.caching == nil && s.streamed == 0 && !slices.ContainsFunc(s.pending()[:s.sent], func(r request) bool {
-		return r.kind != kindPlain && r.kind != kindScan && !r.mayBlock()
+		return r.kind != kindPlain && r.kind != kindScan && r.kind != kindIdentifier && !r.mayBlock()
 	})
 	if !keepsState && !s.canReconnect(false) {
 		s.deliverRefusals()

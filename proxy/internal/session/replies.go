@@ -24,7 +24,8 @@ type replyReader struct {
 
 // WantsReplies reports whether the caller should read from the server.
 func (s *Session) WantsReplies() bool {
-	return s.ToClient.Len() < s.shared.window() || s.phase == Handshaking
+	return s.ToClient.Len() < s.shared.window() || s.phase == Handshaking ||
+		s.stall.stopping && !s.shared.LowOnMemory && (s.link.prefix != nil || s.inDoubt(replayWithProof)) // only this connection has those
 }
 
 // FromServer processes bytes from the upstream connection.

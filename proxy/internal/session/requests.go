@@ -41,7 +41,7 @@ type request struct {
 	aborted       bool
 	interrupted   bool // a planned failover may unblock it; see Session.Interrupt
 	blockedBefore bool // a blocking command that a server has had
-	moved         bool // the session has tried to move to the cursor server for it
+	moved         bool // the session has tried to move to the server that it needs
 	form          scriptForm
 	stranded      bool          // it was in flight when the last upstream connection failed
 	failures      uint8         // servers that hung or crashed with it in flight
@@ -278,7 +278,7 @@ func (s *Session) exclusive(r *request) bool {
 // admit reports whether r may be sent now. It starts the handshake if that is what r waits for.
 func (s *Session) admit(r *request) bool {
 	switch {
-	case s.phase != Active && s.phase != Connected, len(s.link.refusals.replies) > 0:
+	case s.phase != Active && s.phase != Connected, len(s.link.refusals.replies) > 0, s.link.canceled:
 		return false
 	case s.streamed > 0:
 		return true

@@ -31,15 +31,15 @@ func (s *Session) prepare(r *request, encoded []byte) []byte {
 			r.policy = replayNever
 		}
 		return encoded
-	case r.usesCursor && s.visitCursorServer(r):
+	case r.usesCursor && s.visit(r):
 	case r.kind == kindExec:
 		return s.prepareExec(r, encoded)
 	case r.kind == kindBlocking && !inMulti:
 		return s.prepareBlocking(r, encoded)
 	case r.kind == kindEvalSHA:
 		return s.prepareEvalSHA(r, encoded)
-	case r.kind == kindScan:
-		return s.restartStaleScan(encoded)
+	case r.hasIdentifiers():
+		return s.withValidIdentifiers(r.kind, encoded)
 	default:
 		return encoded
 	}

@@ -15,7 +15,8 @@ import (
 // reply to the original request. A rewrite therefore never fails where the original would succeed.
 
 const (
-	maxScriptBytes = 16 << 20
+	maxScriptBytes      = 16 << 20
+	scriptOverheadBytes = 256
 	// maxScriptOrigins limits the servers that a script is known to be loaded on.
 	maxScriptOrigins = 8
 )
@@ -217,8 +218,7 @@ func (sh *Shared) trackScript(k kind, args [][]byte, o origin) {
 	if !slices.Contains(sc.loadedOn, o) {
 		sc.loadedOn = append(sc.loadedOn[max(len(sc.loadedOn)-maxScriptOrigins+1, 0):], o)
 	}
-	const overheadBytes = 256
-	port.scripts.put(sum, sc, len(sc.body)+overheadBytes)
+	port.scripts.put(sum, sc, len(sc.body)+scriptOverheadBytes)
 }
 
 func (sh *Shared) hasScript(sha []byte) bool {

@@ -11,7 +11,7 @@
 // Invariant: a request is sent only for a client that is still waiting for it; see stall.go.
 //
 // Reading order: session.go, classify.go, requests.go, replies.go, state.go, handshake.go, stall.go and
-// rewrite.go. The other files each handle one kind of request or reply.
+// rewrite.go; for a shutdown, stop.go and saved.go. The other files each handle one kind of request or reply.
 package session
 
 import (
@@ -134,6 +134,7 @@ type link struct {
 	acked        uint64 // replies before this request number were acknowledged to the server
 	refusals     refusals
 	notes        notes
+	canceled     bool // see Cancel
 	quit         bool // the session has ended, and has asked the server to close the connection
 	// The handshake got NOAUTH, so the client's next request is forwarded without repeating the
 	// handshake.
@@ -191,7 +192,7 @@ func (s *Session) Hold(on bool) {
 	if on && !s.paused {
 		s.writes.intact = s.phase == Active && !s.writes.inDoubt
 	}
-	s.paused = on
+	s.paused = on || s.stall.parked
 	s.forward()
 }
 
@@ -272,6 +273,8 @@ func (s *Session) Leave(drained bool) {
 func (s *Session) leave(drained bool) {
 	switch {
 	case s.phase == Detached || s.phase == Closed:
+	case s.link.canceled:
+		s.Close(Abandoned)
 	case s.phase != Handshaking && !s.CanMove():
 		s.Close(UnknownOutcome)
 	case !s.canReconnect(drained):
@@ -319,6 +322,7 @@ func (s *Session) Close(reason Reason) {
 	if s.phase == Closed {
 		return
 	}
+	s.cursors.release(s.shared)
 	s.endResumption()
 	if (s.phase == Active || s.phase == Connected) && s.streamed == 0 && len(s.link.internal) == 0 {
 		if s.link.quit = s.sent == 0 || s.pending()[0].kind == kindQuit; s.sent == 0 {

@@ -2,7 +2,8 @@ package session
 
 import (
 	"crypto/sha1"
-	"hash/maphash"
+	"maps"
+	"strconv"
 	"sync"
 	"time"
 
@@ -39,22 +40,21 @@ type Shared struct {
 	port *portState
 
 	probedAt      cache[string, time.Duration] // when each server was found to lack PROXY.ATTACH
-	cursorServer  string
-	settlingUntil time.Duration // see settleTime
+	servers       []string                     // see SetServers
+	settlingUntil time.Duration                // see settleTime
 }
 
 // portState is what the sessions of all event loops of a port have in common. A connection pool may load a
 // script or start a scan on one connection, and continue on another.
 type portState struct {
-	seed maphash.Seed
-
 	sync.Mutex // guards the fields below, and the scripts in the cache
 	scripts    cache[[sha1.Size]byte, *script]
-	cursors    cache[cursorKey, origin]
+	issuers    cache[identifierKey, origin]
 	redirects  cache[clientKey, struct{}]
 	fetched    cache[string, struct{}] // scripts for which SCRIPT SHOW has been sent
 
-	accepted process // the last one that acceptMaster accepted
+	restarts map[string]int // by address; see NoteRestart
+	accepted process        // the last one that acceptMaster accepted
 
 	cursorOrigin origin
 	switchedAt   time.Duration // when the cursor server last changed or restarted
@@ -63,6 +63,11 @@ type portState struct {
 // origin identifies the server process on which cursors, scripts and client IDs are valid.
 type origin struct{ server, runID string }
 
+// is reports whether o, whose run ID may be unknown, is the process p.
+func (o origin) is(p origin) bool {
+	return o.server == p.server && (o.runID == "" || o.runID == p.runID)
+}
+
 type clientKey struct {
 	origin
 	id int64
@@ -70,8 +75,8 @@ type clientKey struct {
 
 // NewShared returns the shared state for a new port.
 func NewShared() *Shared {
-	port := &portState{seed: maphash.MakeSeed(), switchedAt: -foreignCursorTime}
-	port.scripts.limit, port.cursors.limit, port.redirects.limit, port.fetched.limit = maxScriptBytes, maxCursors, maxCursors, maxCursors
+	port := &portState{switchedAt: -foreignCursorTime}
+	port.scripts.limit, port.issuers.limit, port.redirects.limit, port.fetched.limit = maxScriptBytes, maxCursors, maxCursors, maxCursors
 	return newShared(port, newClassTable())
 }
 
@@ -92,6 +97,23 @@ func (sh *Shared) lock() *portState {
 
 // NoteNewMaster records that the master has just been replaced or restarted.
 func (sh *Shared) NoteNewMaster() { sh.settlingUntil = sh.Now + settleTime }
+
+// NoteRestart records that the process at addr has ended.
+func (sh *Shared) NoteRestart(addr string) {
+	port := sh.lock()
+	defer port.Unlock()
+	if port.restarts == nil {
+		port.restarts = map[string]int{}
+	}
+	port.restarts[addr]++
+}
+
+// ProcessAt returns the [Upstream.Server] for addr.
+func (sh *Shared) ProcessAt(addr string) string {
+	port := sh.lock()
+	defer port.Unlock()
+	return addr + "#" + strconv.Itoa(port.restarts[addr])
+}
 
 // window returns the number of bytes in one direction above which a session applies backpressure.
 func (sh *Shared) window() int {
@@ -140,6 +162,13 @@ func (c *cache[K, V]) get(key K) (v V, ok bool) {
 		v, ok = c.old[key]
 	}
 	return v, ok
+}
+
+func (c *cache[K, V]) all() map[K]V {
+	entries := map[K]V{}
+	maps.Copy(entries, c.old)
+	maps.Copy(entries, c.recent)
+	return entries
 }
 
 func (c *cache[K, V]) put(key K, v V, cost int) {

@@ -16,8 +16,8 @@ import (
 const (
 	// maxOrdinaryStall is the time after which requests count as held, even without a known failure.
 	maxOrdinaryStall = time.Second
-	// halfCloseDelay is how soon a close must follow the client's last input to count as a half-close.
-	halfCloseDelay = 50 * time.Millisecond
+	// HalfCloseDelay is how soon a close must follow the client's last input to count as a half-close.
+	HalfCloseDelay = 50 * time.Millisecond
 )
 
 // stall tracks why, and since when, a session forwards nothing. Times are readings of [Shared.Now].
@@ -32,6 +32,8 @@ type stall struct {
 	readAhead readAhead
 	// awaitsReader is set while the next request waits until the client reads; see defersSuspect.
 	awaitsReader bool
+	stopping     bool // the proxy is shutting down
+	parked       bool // so the stall does not end; see Stop.Settle
 }
 
 // input is the state of the client's side of the connection.
@@ -85,7 +87,7 @@ func (s *Session) NoteSilence(d time.Duration) { s.input.lastAt = min(s.input.la
 // ClientClosed reports that the client has closed its connection, or only its sending side.
 func (s *Session) ClientClosed() {
 	if !s.input.closed {
-		s.input.closed, s.input.late = true, s.now()-s.input.lastAt >= halfCloseDelay
+		s.input.closed, s.input.late = true, s.now()-s.input.lastAt >= HalfCloseDelay
 	}
 	s.forward()
 }

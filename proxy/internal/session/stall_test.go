@@ -66,7 +66,7 @@ func TestClosedClientsRequests(t *testing.T) {
 				if s.shared.Now = lasts; s.Phase() != Closed {
 					end()
 				}
-				want := closeAfter > lasts || !c.outage && closeAfter < halfCloseDelay && lasts < maxOrdinaryStall
+				want := closeAfter > lasts || !c.outage && closeAfter < HalfCloseDelay && lasts < maxOrdinaryStall
 				if sent := bytes.Contains(s.ToServer.Bytes(), []byte("INCR")); sent != want || !sent && s.Reason() != Abandoned {
 					t.Errorf("%s for %v, closed after %v: sent = %t, reason %q", name, lasts, closeAfter, sent, s.Reason())
 				}

@@ -136,7 +136,9 @@ func (s *Session) apply(r *request, encoded, reply []byte) {
 	case kindAuth:
 		c.setCredentials(args[1:])
 	case kindHello:
-		c.hello(args)
+		if c.hello(args); s.cfg.ReadOnly {
+			s.cursors.recordHello(s.shared, reply, &s.link.Upstream)
+		}
 	case kindSetting:
 		c.set(args)
 	case kindTracking:
@@ -157,8 +159,8 @@ func (s *Session) apply(r *request, encoded, reply []byte) {
 		s.Close(ClientClosed)
 	case kindWait:
 		s.writes.waited = true
-	case kindScan:
-		s.cursors.last, s.cursors.issuer = s.shared.scanned(args, firstString(reply), s.origin), s.origin
+	case kindScan, kindIdentifier:
+		s.cursors.record(s.shared, r.kind, args, reply, s.origin)
 	case kindEval, kindEvalSHA, kindScriptLoad, kindScriptFlush:
 		s.shared.trackScript(r.kind, args, s.origin)
 		if r.kind == kindEvalSHA && len(args) > 1 && !s.shared.hasScript(args[1]) {

@@ -1,0 +1,217 @@
+package proxy
+
+import (
+	"bytes"
+	"encoding/binary"
+	"encoding/gob"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"net"
+	"slices"
+	"time"
+
+	"github.com/vedette-ha/vedette/internal/netpoll"
+	"github.com/vedette-ha/vedette/internal/platform/fdstore"
+	"github.com/vedette-ha/vedette/proxy/internal/session"
+)
+
+// A restarting proxy leaves its plaintext connections and their sessions in [Options.Store]. Its successor resumes
+// them as after a broken tunnel.
+
+const (
+	// handoverMagic begins the state, and has its version. A gob of [handover] and the CRC-32 of both follow. A new field
+	// needs a new version only if it is unsafe to ignore.
+	handoverMagic = "vedette-proxy-handover-1\n"
+	// sentinelPatience is how long a successor waits for the sentinels before it uses the last known master.
+	sentinelPatience = 200 * time.Millisecond
+)
+
+// handover is the state of a proxy that has ended.
+type handover struct {
+	Master  string
+	SavedAt time.Time
+	Ports   []savedPort
+}
+
+type savedPort struct {
+	Number       int
+	ReadOnly     bool
+	Clock        time.Duration // the sessions' clock at SavedAt
+	MasterAddr   string        // empty during a migration
+	NoLoss, Safe bool
+	Shared       session.SavedPort
+	Clients      []savedClient // in the order of their sockets
+}
+
+type savedClient struct {
+	Session *session.Saved
+	Local   bool
+	socket  netpoll.Conn // in the process that saves it
+}
+
+func (h *handover) encode() ([]byte, error) {
+	b := bytes.NewBufferString(handoverMagic)
+	err := gob.NewEncoder(b).Encode(h)
+	return binary.BigEndian.AppendUint32(b.Bytes(), crc32.ChecksumIEEE(b.Bytes())), err
+}
+
+// decodeHandover decodes the state for the given number of sockets.
+func decodeHandover(state []byte, sockets int) (*handover, error) {
+	end := len(state) - crc32.Size
+	switch {
+	case end < len(handoverMagic) || !bytes.HasPrefix(state, []byte(handoverMagic)):
+		return nil, errors.New("their state has an unknown version")
+	case crc32.ChecksumIEEE(state[:end]) != binary.BigEndian.Uint32(state[end:]):
+		return nil, errors.New("their state has a wrong checksum")
+	}
+	h := new(handover)
+	if err := gob.NewDecoder(bytes.NewReader(state[len(handoverMagic):end])).Decode(h); err != nil {
+		return nil, err
+	}
+	for _, p := range h.Ports {
+		if sockets -= len(p.Clients); p.Clock < 0 || slices.ContainsFunc(p.Clients, func(c savedClient) bool { return c.Session == nil }) {
+			return nil, errors.New("their state is inconsistent")
+		}
+	}
+	if sockets != 0 {
+		return nil, errors.New("their state does not match the sockets")
+	}
+	return h, nil
+}
+
+// isPortable reports whether another process could continue on the client's socket. crypto/tls cannot export a
+// connection.
+func (c *conn) isPortable() bool { return !c.secured && c.client.Conn != nil && c.client.FD() >= 0 }
+
+// newParcel returns nil if connections cannot be handed over.
+func (x *Proxy) newParcel() *fdstore.Parcel {
+	if x.opts.Store == nil {
+		return nil
+	}
+	parcel, err := x.opts.Store.NewParcel()
+	if err != nil {
+		x.opts.Log.Warn().Err(err).Msg("Cannot hand over client connections to the next start, so they will be closed")
+	}
+	return parcel
+}
+
+// save takes c out of an event loop that has ended, if it can be handed over.
+func (l *eventLoop) save(c *conn) bool {
+	if !l.stop.handover || !c.isPortable() {
+		return false
+	}
+	saved := session.Save(c.session)
+	if saved == nil {
+		return false
+	}
+	l.stopDialing(c)
+	c.server.reset()
+	l.stop.saved = append(l.stop.saved, savedClient{saved, c.local, c.client.Conn})
+	return true
+}
+
+// handOver passes on the clients that the event loops have saved.
+func (x *Proxy) handOver(parcel *fdstore.Parcel) {
+	defer parcel.Close()
+	h := handover{Master: x.opts.Master, SavedAt: time.Now()}
+	var sockets []int
+	for _, p := range x.ports {
+		saved := savedPort{Number: p.number(), ReadOnly: p.readOnly, Clock: h.SavedAt.Sub(p.started), Shared: p.loops[0].shared.SavePort()}
+		if r := p.loops[0].route; r.side == nil {
+			saved.MasterAddr, saved.NoLoss, saved.Safe = r.master, r.identity.NoLoss, r.identity.Safe
+		}
+		for _, l := range p.loops {
+			saved.Clients = append(saved.Clients, l.stop.saved...)
+		}
+		for _, c := range saved.Clients {
+			defer c.socket.Close()
+			sockets = append(sockets, c.socket.FD())
+		}
+		h.Ports = append(h.Ports, saved)
+	}
+	state, err := h.encode()
+	if err == nil {
+		err = parcel.Fill(state, sockets)
+	}
+	if err != nil {
+		x.opts.Log.Warn().Err(err).Int("clients", len(sockets)).Msg("Failed to hand over client connections")
+	} else {
+		x.opts.Log.Info().Int("clients", len(sockets)).Msg("Handed over client connections to the next start")
+	}
+}
+
+// takeOver adopts the clients of the previous process. The event loops must not be running yet.
+func (x *Proxy) takeOver() {
+	state, sockets, err := x.opts.Store.Take()
+	if state == nil && err == nil {
+		return
+	}
+	var h *handover
+	if err == nil {
+		h, err = decodeHandover(state, len(sockets))
+	}
+	if err == nil && h.Master != x.opts.Master {
+		err = fmt.Errorf("they were clients of the master %q", h.Master)
+	}
+	if err != nil {
+		for _, nc := range sockets {
+			nc.Close()
+		}
+		x.opts.Log.Warn().Err(err).Msg("Closed the client connections of the previous process")
+		return
+	}
+	adopted, total, gap := 0, len(sockets), max(time.Since(h.SavedAt), 0)
+	for _, saved := range h.Ports {
+		i := slices.IndexFunc(x.ports, func(p *port) bool { return p.number() == saved.Number && p.readOnly == saved.ReadOnly })
+		if i >= 0 {
+			x.ports[i].restore(&saved, gap)
+		}
+		for n, c := range saved.Clients {
+			if i >= 0 && x.ports[i].loops[n%len(x.ports[i].loops)].adopt(c, sockets[n]) {
+				adopted++
+			} else {
+				sockets[n].Close()
+			}
+		}
+		sockets = sockets[len(saved.Clients):]
+	}
+	x.opts.Log.Info().Int("clients", adopted).Int("closed", total-adopted).Int64("gap_ms", gap.Milliseconds()).
+		Msg("Took over the client connections of the previous process")
+}
+
+// restore continues the clock and the shared state of a port that has been down for gap.
+func (p *port) restore(saved *savedPort, gap time.Duration) {
+	p.started = time.Now().Add(-saved.Clock - gap)
+	p.loops[0].shared.RestorePort(saved.Shared)
+	addr := saved.MasterAddr
+	last := route{master: addr, servers: []string{addr}, inherited: true, identity: session.Master{Addr: addr, NoLoss: saved.NoLoss, Safe: saved.Safe}}
+	for _, l := range p.loops {
+		l.started, l.shared.Now, l.stall = p.started, saved.Clock+gap, loopStall{gap, saved.Clock + gap}
+		if addr == "" || p.opts.MigrateTo != nil || gap > p.opts.HoldTimeout {
+			continue
+		}
+		time.AfterFunc(sentinelPatience, func() {
+			l.post(func() {
+				if l.route.master == "" {
+					l.setRoute(last)
+				}
+			})
+		})
+	}
+}
+
+// adopt adds a client of the previous process, unless the port no longer accepts such a client.
+func (l *eventLoop) adopt(saved savedClient, nc net.Conn) bool {
+	_, isTCP := nc.(*net.TCPConn)
+	if isTCP && l.opts.TLSHandshake != nil || !saved.Local && l.opts.isLocal() && len(l.opts.LoadBalancers) == 0 {
+		return false
+	}
+	s, err := saved.Session.Restore(l.shared, l.sessionConfig())
+	if err != nil {
+		return false
+	}
+	l.port.clients.Add(1)
+	l.clients.Add(1)
+	return l.register(&conn{session: s, local: saved.Local, served: true}, nc)
+}

@@ -1,0 +1,228 @@
+package session
+
+import (
+	"crypto/sha1"
+	"errors"
+	"time"
+
+	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/internal/resume"
+)
+
+// The types in this file are a format that later versions must read. Fields are matched by name. Times are readings
+// of [Shared.Now], which the successor continues. Whatever depends on the command table is derived again.
+
+// Saved is a detached session, as a restarting proxy passes it to its successor.
+type Saved struct {
+	ClientAddr, Secret string
+
+	Resumed    bool
+	Generation int64
+	TableID    resume.ID
+	LastAddr   string
+	Origin     SavedOrigin
+
+	Input, Output []byte         // unanswered requests, and unsent replies
+	First         uint64         // the number of the first request in Input
+	Exposed       int            // how many of those a server may have executed
+	Requests      []SavedRequest // the exposed ones, and the next
+
+	InputAt, StalledSince time.Duration
+	Outage, Unread        bool
+
+	Credentials                 []string
+	WasReset, RESP3             bool
+	SettingNames                []string
+	Settings, Tracking          [][]byte
+	Caching                     []byte
+	Subscriptions               [3][]string // channels, patterns and shard channels
+	Position                    string      // up to which their messages are in Output
+	Watching, Multi, MultiDirty bool
+	Queued                      []byte // the requests of an open MULTI
+
+	WritesEnd                                  uint64
+	WritesDurable, WritesWaited, WritesInDoubt bool
+
+	Identifiers [3]SavedIdentifier // the last cursor, and the IDs from CLIENT ID and HELLO
+	ListedOn    SavedOrigin
+}
+
+// SavedRequest is what a session has learned about a request.
+type SavedRequest struct {
+	NeverResend, BlockedBefore, Stranded bool
+	Failures                             uint8
+	StartedAt                            time.Duration
+	Resolved                             [][]byte
+}
+
+// SavedOrigin identifies a server process.
+type SavedOrigin struct{ Server, RunID string }
+
+// SavedIdentifier is a cursor or client ID with its issuer.
+type SavedIdentifier struct {
+	Key    uint64
+	Issuer SavedOrigin
+}
+
+// SavedPort is what the sessions of a port have in common.
+type SavedPort struct {
+	Scripts      []string
+	Identifiers  []SavedIdentifier
+	Restarts     map[string]int
+	CursorOrigin SavedOrigin
+	SwitchedAt   time.Duration
+}
+
+var errDamaged = errors.New("the saved session is inconsistent")
+
+func (o origin) save() SavedOrigin    { return SavedOrigin{o.server, o.runID} }
+func (o SavedOrigin) restore() origin { return origin{o.Server, o.RunID} }
+
+// isPortable reports whether another process could restore the state of s.
+func isPortable(s *Session) bool {
+	return s.phase != Closed && !s.link.canceled && s.canReconnect(true) && (!s.Subscribed() || s.state.position.Known())
+}
+
+// canSave reports whether it could also resolve the requests that s has in flight now.
+func canSave(s *Session) bool {
+	return isPortable(s) && (s.phase == Detached || s.phase == Handshaking || s.CanMove())
+}
+
+// Save detaches s and returns its state, or nil if it cannot continue elsewhere. The caller must close the upstream
+// connection without sending anything, and must not use s again.
+func Save(s *Session) *Saved {
+	if !canSave(s) {
+		return nil
+	}
+	if s.phase != Detached {
+		s.detach()
+	}
+	w := s.writes
+	v := &Saved{ClientAddr: s.cfg.ClientAddr, Secret: s.cfg.Secret,
+		Resumed: s.resumed, Generation: s.generation, TableID: s.tableID, LastAddr: s.lastAddr, Origin: s.origin.save(),
+		Input: s.in.Bytes(), Output: s.ToClient.Bytes(), First: s.first, Exposed: s.exposed,
+		InputAt: s.input.lastAt, StalledSince: s.stall.since, Outage: s.stall.outage, Unread: s.stall.unread,
+		WritesEnd: w.end, WritesDurable: w.durable, WritesWaited: w.waited, WritesInDoubt: w.inDoubt, ListedOn: s.cursors.listedOn.save()}
+	for _, r := range s.pending()[:min(s.exposed+1, len(s.pending()))] {
+		saved := SavedRequest{NeverResend: r.policy == replayNever, BlockedBefore: r.blockedBefore, Stranded: r.stranded, Failures: r.failures, StartedAt: r.startedAt}
+		if r.resolved != nil {
+			saved.Resolved = *r.resolved
+		}
+		v.Requests = append(v.Requests, saved)
+	}
+	for i, id := range s.cursors.received {
+		v.Identifiers[i] = SavedIdentifier{uint64(id.key), id.issuer.save()}
+	}
+	v.saveState(&s.state)
+	return v
+}
+
+func (v *Saved) saveState(c *connState) {
+	v.Credentials, v.WasReset, v.RESP3, v.Tracking, v.Caching, v.Watching = c.credentials, c.wasReset, c.resp3, c.tracking, c.caching, c.watching
+	for name, encoded := range c.settings.All() {
+		v.SettingNames, v.Settings = append(v.SettingNames, name), append(v.Settings, encoded)
+	}
+	for i := range c.subs {
+		v.Subscriptions[i] = c.subs[i].Keys()
+	}
+	if c.subscribed() {
+		v.Position = c.position.String()
+	}
+	if tx := c.multi; tx != nil {
+		v.Multi, v.MultiDirty, v.Queued = true, tx.dirty, tx.encoded
+	}
+}
+
+// Restore returns the detached session that v describes. It uses the options in cfg.
+func (v *Saved) Restore(shared *Shared, cfg Config) (*Session, error) {
+	cfg.ClientAddr, cfg.Secret = v.ClientAddr, v.Secret
+	s := New(shared, cfg)
+	s.resumed, s.generation, s.tableID, s.lastAddr, s.origin = v.Resumed, v.Generation, v.TableID, v.LastAddr, v.Origin.restore()
+	s.input.lastAt, s.stall = v.InputAt, stall{since: v.StalledSince, outage: v.Outage, unread: v.Unread}
+	s.writes = writeHistory{end: v.WritesEnd, durable: v.WritesDurable, waited: v.WritesWaited, inDoubt: v.WritesInDoubt}
+	s.ToClient.buf, s.cursors.listedOn = v.Output, v.ListedOn.restore()
+	for i, id := range v.Identifiers {
+		s.cursors.received[i] = identifier{identifierKey(id.Key), id.Issuer.restore()}
+	}
+	if !v.restoreRequests(s) || !v.restoreState(&s.state, shared) {
+		return nil, errDamaged
+	}
+	return s, nil
+}
+
+func (v *Saved) restoreRequests(s *Session) bool {
+	s.in.buf, s.first, s.exposed = v.Input, v.First, v.Exposed
+	if s.parse(); v.Exposed < 0 || v.Exposed > len(v.Requests) || len(v.Requests) > len(s.pending()) || v.Exposed > 0 && !v.Resumed {
+		return false
+	}
+	for i, saved := range v.Requests {
+		r := &s.pending()[i]
+		r.blockedBefore, r.stranded, r.failures, r.startedAt = saved.BlockedBefore, saved.Stranded, saved.Failures, saved.StartedAt
+		if saved.NeverResend {
+			r.policy = replayNever
+		}
+		if len(saved.Resolved) > 1 {
+			r.resolved = &saved.Resolved
+		}
+	}
+	return true
+}
+
+func (v *Saved) restoreState(c *connState, shared *Shared) bool {
+	c.credentials, c.wasReset, c.resp3, c.tracking, c.caching, c.watching = v.Credentials, v.WasReset, v.RESP3, v.Tracking, v.Caching, v.Watching
+	if len(v.SettingNames) != len(v.Settings) {
+		return false
+	}
+	for i, name := range v.SettingNames {
+		c.settings.Set(name, v.Settings[i])
+	}
+	for i, names := range v.Subscriptions {
+		for _, name := range names {
+			c.subscribe([][]byte{[]byte(subscribeCommands[i]), []byte(name)})
+		}
+	}
+	c.position, _ = resume.ParsePosition([]byte(v.Position))
+	if c.position.Strict = c.subscribed(); c.subscribed() && !c.position.Known() {
+		return false
+	}
+	if c.countSaved(); !v.Multi {
+		return true
+	}
+	c.multi = &transaction{encoded: v.Queued, dirty: v.MultiDirty}
+	var parser resp.Parser
+	for rest := v.Queued; len(rest) > 0; {
+		args, n, err := parser.Next(rest, &shared.limits)
+		if err != nil || len(args) == 0 {
+			return false
+		}
+		c.multi.queued, rest = append(c.multi.queued, request{class: shared.classes.classify(args), size: int32(n)}), rest[n:]
+	}
+	return true
+}
+
+// SavePort returns the state of the port, whose event loops must have ended.
+func (sh *Shared) SavePort() SavedPort {
+	port := sh.lock()
+	defer port.Unlock()
+	v := SavedPort{Restarts: port.restarts, CursorOrigin: port.cursorOrigin.save(), SwitchedAt: port.switchedAt}
+	for _, sc := range port.scripts.all() {
+		v.Scripts = append(v.Scripts, sc.body)
+	}
+	for key, issuer := range port.issuers.all() {
+		v.Identifiers = append(v.Identifiers, SavedIdentifier{uint64(key), issuer.save()})
+	}
+	return v
+}
+
+// RestorePort is the inverse of [Shared.SavePort].
+func (sh *Shared) RestorePort(v SavedPort) {
+	port := sh.lock()
+	defer port.Unlock()
+	port.restarts, port.cursorOrigin, port.switchedAt = v.Restarts, v.CursorOrigin.restore(), v.SwitchedAt
+	for _, body := range v.Scripts {
+		port.scripts.put(sha1.Sum([]byte(body)), &script{body: body}, len(body)+scriptOverheadBytes)
+	}
+	for _, id := range v.Identifiers {
+		port.issuers.put(identifierKey(id.Key), id.Issuer.restore(), 1)
+	}
+}
