@@ -72,6 +72,7 @@ func proxyFlags() []cli.Flag {
 		&cli.IntFlag{Name: "http-port", DefaultText: "none", Usage: "`PORT` for /healthz, /readyz and /metrics"},
 		&cli.DurationFlag{Name: "hold-timeout", Value: proxy.DefaultHoldTimeout, Usage: "`TIME` that a client waits for a master before it is disconnected; at most " + proxy.MaxHoldTimeout.String()},
 		&cli.DurationFlag{Name: "drain-timeout", Value: proxy.DefaultDrainTimeout, Usage: "`TIME` that a shutdown waits for requests and transactions"},
+		&cli.BoolFlag{Name: "no-handover", DisableDefaultText: true, Usage: "close client connections at a restart, even under systemd"},
 		&cli.IntFlag{Name: "maxclients", Value: proxy.DefaultMaxClients, Usage: "maximum `NUMBER` of clients per port; each needs two file descriptors"},
 		&cli.StringFlag{Name: "maxmemory", Value: "1gb", Usage: "total `SIZE` of the buffers for requests and replies"},
 		&cli.BoolFlag{Name: "close-subscribers", DisableDefaultText: true, Usage: "disconnect subscribers that may have missed messages, instead of resubscribing them"},
@@ -99,6 +100,7 @@ func serveProxy(c *cli.Context, service *daemon.Service) error {
 	if err != nil {
 		return err
 	}
+	o.Store = service.ProxyStore(!c.Bool("no-handover"))
 	return service.RunProxy(c.Context, o, proxyStartChecker(settings))
 }
 

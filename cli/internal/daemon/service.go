@@ -3,6 +3,7 @@ package daemon
 import (
 	"context"
 	"errors"
+	"time"
 
 	"github.com/rs/zerolog"
 
@@ -48,9 +49,28 @@ func (s *Service) RunJob(ctx context.Context, job func() error, check func(conte
 	return job()
 }
 
+// ProxyStore returns the file descriptor store for a proxy, or nil if there is none.
+func (s *Service) ProxyStore(handover bool) *fdstore.Store {
+	store := fdstore.Open()
+	if store == nil {
+		return nil
+	}
+	store.CheckSuccessor = func() error {
+		ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
+		defer cancel()
+		switch {
+		case !handover:
+			return errors.New("--no-handover is set")
+		case s.p.binary != nil && s.p.binary.Rejects(ctx, "proxy", "--no-handover", "--help"): // the flag is as old as the feature
+			return errors.New("the installed binary cannot take them over")
+		}
+		return nil
+	}
+	return store
+}
+
 // RunProxy runs a proxy until ctx is done. Meanwhile, check is part of the check of the next start.
 func (s *Service) RunProxy(ctx context.Context, o proxy.Options, check func(context.Context) error) error {
-	o.Store = fdstore.Open()
 	defer s.watch(ctx, check)()
 	p := &s.p
 	o.MaxClients = limitProxyClients(&o, frontend.MaxClientsForFileLimit())

@@ -68,6 +68,15 @@ func (b *Binary) Check(ctx context.Context) (replaced bool, err error) {
 	return true, nil
 }
 
+// Rejects reports whether the binary has been replaced by one that fails with the given arguments.
+func (b *Binary) Rejects(ctx context.Context, args ...string) bool {
+	if st, err := os.Stat(b.path); err == nil && os.SameFile(st, b.running) {
+		return false
+	}
+	_, err := b.run(ctx, "", args...)
+	return err != nil && !Inconclusive(err)
+}
+
 func (b *Binary) run(ctx context.Context, stdin string, args ...string) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, binaryTimeout)
 	defer cancel()

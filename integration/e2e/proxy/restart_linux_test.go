@@ -5,7 +5,9 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -143,5 +145,21 @@ func TestCrashQueuesConnectionsAndStopClosesThem(t *testing.T) {
 	x.Store.Clear()
 	if _, err := during.Read(); !errors.Is(err, io.EOF) {
 		t.Errorf("after a stop, a connection got %v", err)
+	}
+}
+
+// A version that does not know the store would find its port in use, while clients wait forever.
+func TestOnlyACapableSuccessorInherits(t *testing.T) {
+	harness.Parallel(t)
+	x := harness.StartSet(t, harness.Plain).AddRestartableProxy()
+	installed := filepath.Join(t.TempDir(), "vedette")
+	x.Args[slices.Index(x.Args, harness.Vedette)] = installed
+	x.Kill()
+	for successor, inherits := range map[string]bool{`exec ` + harness.Vedette + ` "$@"`: true, "exit 2": false} {
+		harness.Must(t, errors.Join(os.RemoveAll(installed), os.Symlink(harness.Vedette, installed)))
+		x.StartFromStore()
+		harness.Must(t, errors.Join(os.Remove(installed), os.WriteFile(installed, []byte("#!/bin/sh\n"+successor), 0o700)))
+		harness.Equal(t, x.Stop(), 0)
+		harness.Equal(t, len(x.Store.Files()) > 0, inherits)
 	}
 }

@@ -33,7 +33,16 @@ var errIncomplete = errors.New("the stored connections are incomplete")
 type Parcel struct{ sender *os.File }
 
 // NewParcel adds an empty parcel to the store, and verifies that the store has kept it. The caller must close it.
+// If CheckSuccessor fails, it empties the store instead, so that the next process finds its ports free.
 func (s *Store) NewParcel() (*Parcel, error) {
+	if s.CheckSuccessor != nil {
+		if err := s.CheckSuccessor(); err != nil {
+			for _, name := range s.listeners {
+				s.remove(name)
+			}
+			return nil, errors.Join(err, s.barrier())
+		}
+	}
 	sender, receiver, err := socketPair()
 	if err != nil {
 		return nil, err

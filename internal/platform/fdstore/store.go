@@ -24,6 +24,10 @@ var ErrNotKept = errors.New("the service manager stores no file descriptors; the
 
 // Store is the file descriptor store of a service. It is not safe for concurrent use.
 type Store struct {
+	// CheckSuccessor, if set, returns why nothing should be left to the next process.
+	CheckSuccessor func() error
+
+	listeners []string   // the names of those in use
 	socket    string     // the address for notifications
 	inherited []*os.File // what the previous process has left, and this one has not claimed yet
 }
@@ -39,12 +43,15 @@ func Open() *Store {
 }
 
 // New returns the store behind a notification socket. The files have the names under which they were stored.
-func New(socket string, inherited []*os.File) *Store { return &Store{socket, inherited} }
+func New(socket string, inherited []*os.File) *Store {
+	return &Store{socket: socket, inherited: inherited}
+}
 
 // Listen returns the stored listener for an address. If there is none, it calls open and stores the result.
 // Connections then wait in the accept queue while no process runs, even after a crash.
 func (s *Store) Listen(address string, open func() (net.Listener, error)) (net.Listener, error) {
 	name := fmt.Sprintf("listener-%.8x", sha256.Sum256([]byte(address))) // names cannot contain colons
+	s.listeners = append(s.listeners, name)
 	if f := s.claim(name); f != nil {
 		ln, err := net.FileListener(f)
 		if f.Close(); err == nil && isReachable(ln) {
