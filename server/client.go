@@ -1,7 +1,6 @@
 package server
 
 import (
-	"github.com/vedette-ha/vedette/internal/acl"
 	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/command"
@@ -85,8 +84,7 @@ func cmdImportSource(ctx *command.Ctx) error {
 //
 // A user who lacks the permission gets here only with client-list-without-permission own.
 func (s *Server) cmdClientList(ctx *command.Ctx) error {
-	c := sessionOf(ctx)
-	return s.sessions.List(ctx, c, s.users, c.limited() && c.aclDenial(ctx.Cmd, ctx.Args, ctx.DBIndex).Reason != acl.Allowed)
+	return s.sessions.List(ctx, sessionOf(ctx), s.users, isRestricted(ctx))
 }
 
 // CLIENT KILL addr | filter ...

@@ -23,7 +23,11 @@ func (s *Server) cmdConfigGet(ctx *command.Ctx) error {
 	for i, a := range ctx.Args[2:] {
 		patterns[i] = string(a)
 	}
-	pairs := s.cfg.Get(patterns...)
+	get := s.cfg.Get
+	if isRestricted(ctx) {
+		get = s.cfg.GetPublic
+	}
+	pairs := get(patterns...)
 	ctx.Out.Map(len(pairs))
 	for _, p := range pairs {
 		ctx.Out.BulkString(p.Name)

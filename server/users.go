@@ -2,11 +2,13 @@ package server
 
 import (
 	"crypto/rand"
+	"slices"
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/acl"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/command"
+	"github.com/vedette-ha/vedette/server/config"
 	"github.com/vedette-ha/vedette/server/internal/disconnect"
 )
 
@@ -103,17 +105,38 @@ func (c *session) checkAndLogACL(cmd *command.Command, args [][]byte, context st
 	}
 	d := c.aclDenial(cmd, args, db)
 	if d.Reason != acl.Allowed {
-		if c.srv.cfg.ListOwnClients && cmd.Full == "client|list" {
-			return acl.Denial{} // cmdClientList restricts the reply instead
+		if allowsRestricted(c.srv.cfg, cmd, args) {
+			return acl.Denial{}
 		}
 		c.deny(d, c.user.Name(), context)
 	}
 	return d
 }
 
+// allowsRestricted reports whether a user without the permission for a command gets a part of its reply.
+// The command's handler must then ask isRestricted.
+func allowsRestricted(cfg *config.Config, cmd *command.Command, args [][]byte) bool {
+	switch cmd.Full {
+	case "client|list":
+		return cfg.ListOwnClients
+	case "config|get": // an empty reply would claim that a private directive does not exist
+		return cfg.GetPublicSettings && !slices.ContainsFunc(args[2:], func(name []byte) bool { return cfg.Private(string(name)) })
+	}
+	return false
+}
+
+// isRestricted reports whether the command runs only because of allowsRestricted.
+func isRestricted(ctx *command.Ctx) bool {
+	c := sessionOf(ctx)
+	return c.limited() && c.aclDenial(ctx.Cmd, ctx.Args, ctx.DBIndex).Reason != acl.Allowed
+}
+
 // checkACL returns an error if the session's user may not run the command.
 func (c *session) checkACL(cmd *command.Command, args [][]byte) error {
 	if d := c.checkAndLogACL(cmd, args, "toplevel"); d.Reason != acl.Allowed {
+		if c.srv.cfg.GetPublicSettings && cmd.Full == "config|set" { // a framework dislikes what it has read
+			return resp.NewError(d.Error(c.user) + "; an administrator can change the setting with vedette config set")
+		}
 		return resp.NewError(d.Error(c.user))
 	}
 	return nil

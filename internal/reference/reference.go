@@ -37,13 +37,14 @@ const (
 	// FastDetection replaces a silent master, or one stuck on its disk, without waiting for down-after. It has
 	// an effect only in no-loss mode.
 	FastDetection
-	ProxyRelay   // local proxies may reach the master through a sentinel
-	ProxyTunnels // local and built-in proxies may send their clients through tunnels
-	SyncLimits   // the backlog, delay and output limit of replication suit a large dataset
-	NoSavePoints // no periodic RDB file beside the AOF. An existing deployment has to opt in
+	ProxyRelay     // local proxies may reach the master through a sentinel
+	ProxyTunnels   // local and built-in proxies may send their clients through tunnels
+	SyncLimits     // the backlog, delay and output limit of replication suit a large dataset
+	NoSavePoints   // no periodic RDB file beside the AOF. An existing deployment has to opt in
+	PublicSettings // CONFIG GET shows applications the harmless settings
 
 	// Extensions are the features that Redis servers and Redis Sentinel lack.
-	Extensions = NoLoss | StartupGate | CrashTimeout | OwnClientList | ServerNoLoss | FastDetection | ProxyRelay | ProxyTunnels
+	Extensions = NoLoss | StartupGate | CrashTimeout | OwnClientList | ServerNoLoss | FastDetection | ProxyRelay | ProxyTunnels | PublicSettings
 )
 
 // revisions lists the features that each revision of the reference added to its predecessor. Deployments
@@ -51,7 +52,7 @@ const (
 // change to a released setting or user needs a new feature, in a new revision.
 func revisions() []Features {
 	return []Features{CrashTimeout | LocalProxy | SentinelTracking | OwnClientList, ServerNoLoss, BackupHost, FastDetection, ProxyRelay | ProxyTunnels,
-		SyncLimits, NoSavePoints}
+		SyncLimits, NoSavePoints, PublicSettings}
 }
 
 // Revision returns the current revision of the reference. The first one is 0.
@@ -101,6 +102,10 @@ func (d *Deployment) ServerSettings() (list []Setting) {
 	if d.has(OwnClientList) {
 		// RQ's workers exit if CLIENT LIST fails, and the application's user lacks @admin.
 		list = append(list, Setting{"client-list-without-permission", "own"})
+	}
+	if d.has(PublicSettings) {
+		// Spring Session does not start if CONFIG GET fails. With an ACL rule, older servers would reveal passwords.
+		list = append(list, Setting{"config-get-without-permission", "public"})
 	}
 	if d.has(SyncLimits) {
 		list = append(list, Setting{"repl-backlog-size", "16777216"}, Setting{"repl-diskless-sync-delay", "0"},

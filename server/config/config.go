@@ -91,6 +91,7 @@ type Config struct {
 	ACLLogMaxLen           int64
 	ACLPubsubDefault       string // allchannels or resetchannels
 	ListOwnClients         bool   // a user without the permission for CLIENT LIST gets its own connections
+	GetPublicSettings      bool   // a user without the permission for CONFIG GET gets the public directives
 	EnableDebugCommand     ProtectedAction
 	EnableModuleCommand    ProtectedAction
 	LoadModules            []Module // loadmodule lines, in order

@@ -16,17 +16,21 @@ type Pair struct{ Name, Value string }
 // sorted by name and without duplicates. An exact name is echoed in the caller's letter case. Hidden
 // directives match only by exact name.
 func (c *Config) Get(patterns ...string) []Pair {
+	return c.get(patterns, func(*directive) bool { return true })
+}
+
+func (c *Config) get(patterns []string, visible func(*directive) bool) []Pair {
 	var out []Pair
 	for i := range c.table {
 		d := &c.table[i]
 		for _, name := range []string{d.name, d.alias} {
-			if as := d.matches(name, patterns); name != "" && as != "" {
+			if as := d.matches(name, patterns); name != "" && as != "" && visible(d) {
 				out = append(out, Pair{as, d.v.String()})
 			}
 		}
 	}
 	for _, p := range patterns {
-		if name, alias := newerAliases()[strings.ToLower(p)]; alias {
+		if name, alias := newerAliases()[strings.ToLower(p)]; alias && visible(c.byName[name]) {
 			out = append(out, Pair{p, c.byName[name].v.String()})
 		}
 	}

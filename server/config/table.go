@@ -107,6 +107,8 @@ func (c *Config) accessDirectives() []directive {
 			enumName[string]{"resetchannels", "resetchannels"})},
 		{name: "client-list-without-permission", v: enum(&c.ListOwnClients, false,
 			enumName[bool]{"deny", false}, enumName[bool]{"own", true})},
+		{name: "config-get-without-permission", v: enum(&c.GetPublicSettings, false,
+			enumName[bool]{"deny", false}, enumName[bool]{"public", true})},
 		{name: "enable-debug-command", v: enum(&c.EnableDebugCommand, ActionNo, actionNames()...),
 			flags: immutable},
 		{name: "enable-module-command", v: enum(&c.EnableModuleCommand, ActionNo, actionNames()...),

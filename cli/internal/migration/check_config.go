@@ -27,6 +27,9 @@ func (c *checker) checkDirectives(ctx context.Context) error {
 	v, err := c.list(ctx, 2, "CONFIG", "GET", "*")
 	values, ours := fields(v), config.New()
 	product, _ := c.product()
+	if _, complete := values["dir"]; !complete && err == nil && product == vedette {
+		_, err = c.list(ctx, 2, "CONFIG", "GET", "dir") // refused if config-get-without-permission has shortened the list
+	}
 	for _, name := range slices.Sorted(maps.Keys(values)) {
 		value, defaults := values[name].Text(), ours.Get(name)
 		known := len(defaults) > 0

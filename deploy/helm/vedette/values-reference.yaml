@@ -18,6 +18,7 @@ server:
   config:
     startup-gate-timeout: 2147483647
     client-list-without-permission: own
+    config-get-without-permission: public
     # See docs/reference/defaults.md.
     repl-backlog-size: 16777216
     repl-diskless-sync-delay: 0

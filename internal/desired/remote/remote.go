@@ -86,7 +86,8 @@ func (s Server) ReadWith(ctx context.Context, in info.Server, hidden ...string) 
 
 func (s Server) readSettings(ctx context.Context, server *desired.Server, hidden []string) error {
 	settings := map[string]string{}
-	for _, pattern := range append([]string{"*"}, hidden...) {
+	// With config-get-without-permission, "*" may list only some settings. The request for dir is then refused.
+	for _, pattern := range append([]string{"*", "dir"}, hidden...) {
 		if _, listed := settings[pattern]; listed {
 			continue
 		}

@@ -31,7 +31,7 @@ func (p Plan) variations() []variation {
 	return []variation{
 		// The harness compares digests and does not wait for a delayed full sync. No client sends CLIENT
 		// LIST, so an older binary need not know that directive.
-		{name: "harness", applies: true, without: reference.OwnClientList,
+		{name: "harness", applies: true, without: reference.OwnClientList | reference.PublicSettings,
 			serverLines: []string{"enable-debug-command local", "repl-diskless-sync-delay 0"}},
 		// Certificates name addresses, which the faults of these modes change.
 		{name: "open", applies: p.Mode != Proxy, without: reference.TLS | reference.Users,
