@@ -112,6 +112,9 @@ func givenSentinels(c *cli.Context) []string {
 }
 
 func (s *connSettings) sentinels() []string {
+	if s.profileOnly && len(s.profile.Sentinels) > 0 {
+		return s.profile.Sentinels
+	}
 	for _, addrs := range [][]string{givenSentinels(s.c), s.profile.Sentinels} {
 		if len(addrs) > 0 {
 			return addrs
@@ -269,6 +272,15 @@ func (s *connSettings) roleOf(addr string) profile.Role {
 		return profile.Sentinel
 	}
 	return profile.Server
+}
+
+// withCurrentProfile returns a copy of s for which the profile has been read again, unless that is a pipe.
+func (s *connSettings) withCurrentProfile() (_ *connSettings, err error) {
+	next := *s
+	if path := cmp.Or(s.profile.Link, s.profile.Path); path != "" && !fscheck.IsPipe(path) {
+		next.profile, err = profile.Load(path)
+	}
+	return &next, err
 }
 
 // readsPipe reports whether a password or certificate comes from a pipe, which can be read only once.

@@ -25,8 +25,9 @@ func proxyStartChecker(initial *connSettings) func(context.Context) error {
 	return settingsChecker(initial, true, func(s *connSettings) error {
 		for _, flag := range []string{"migrate-to", "tls-cert-file", "tls-key-file", "tls-ca-cert-file"} {
 			if fscheck.IsPipe(s.c.String(flag)) {
-				o, err := proxyOptions(s)
-				return cmp.Or(err, proxy.CheckStart(o))
+				a, unreadable := s.access()
+				o, err := proxyOptions(s.c, a)
+				return cmp.Or(unreadable, err, proxy.CheckStart(o))
 			}
 		}
 		noReloads, cancel := context.WithCancel(s.c.Context)
@@ -57,18 +58,14 @@ func backupStartChecker(initial *connSettings, location string) func(context.Con
 func settingsChecker(initial *connSettings, needsMaster bool, load func(*connSettings) error) func(context.Context) error {
 	provenAt := time.Now()
 	return func(ctx context.Context) (err error) {
-		s, began := *initial, time.Now()
-		if path := cmp.Or(s.profile.Link, s.profile.Path); path != "" && !fscheck.IsPipe(path) {
-			if s.profile, err = profile.Load(path); err != nil {
-				return err
-			}
-		}
-		if s.readsPipe() {
-			return nil
+		began := time.Now()
+		s, err := initial.withCurrentProfile()
+		if err != nil || s.readsPipe() {
+			return err
 		}
 		a, err := s.access()
 		if err == nil {
-			err = load(&s)
+			err = load(s)
 		}
 		if err != nil || s.c.String("server") != "" || !s.filesChangedSince(provenAt) {
 			return err

@@ -14,7 +14,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/vedette-ha/vedette/cli/internal/daemon"
-	"github.com/vedette-ha/vedette/internal/client"
+	"github.com/vedette-ha/vedette/internal/admin"
 	"github.com/vedette-ha/vedette/internal/proxyproto"
 	"github.com/vedette-ha/vedette/internal/tlsconfig"
 	"github.com/vedette-ha/vedette/proxy"
@@ -107,27 +107,26 @@ func serveProxy(c *cli.Context, service *daemon.Service) error {
 // prepareProxy reads the flags and the files that they name, for a start and for its check. Certificates are
 // reloaded until ctx is canceled. id is nil unless clients use TLS.
 func prepareProxy(ctx context.Context, settings *connSettings, log zerolog.Logger) (o proxy.Options, id *tlsconfig.Identity, err error) {
-	if o, err = proxyOptions(settings); err != nil {
+	a, err := settings.access()
+	if err != nil {
+		return o, nil, err
+	}
+	if o, err = proxyOptions(settings.c, a); err != nil {
 		return o, nil, err
 	}
 	o.Log = log
 	if id, err = secureProxyPorts(ctx, settings, &o); err != nil {
 		return o, nil, err
 	}
-	daemon.SecureProxyUpstream(ctx, settings.tlsConfig, &o)
+	connectProxy(ctx, settings, a, &o)
 	o.MigrateTo, err = proxyMigrationTarget(ctx, settings.c, &o)
 	return o, id, err
 }
 
-func proxyOptions(settings *connSettings) (proxy.Options, error) {
-	c := settings.c
-	a, err := settings.access()
-	if err != nil {
-		return proxy.Options{}, err
-	}
+// proxyOptions reads the flags that name no file.
+func proxyOptions(c *cli.Context, a admin.Access) (proxy.Options, error) {
 	o := proxy.Options{
-		Master: a.Master, Sentinels: a.Sentinels, Sentinel: a.Sentinel, Timeout: a.Timeout,
-		ServerUser: a.Node.Username, ServerPassword: a.Node.Password,
+		Master: a.Master, Timeout: a.Timeout,
 		Bind: strings.Fields(strings.Join(c.StringSlice("bind"), " ")), Port: c.Int("port"), HTTPPort: c.Int("http-port"),
 		ReadPort: c.Int("read-port"), MaxLag: c.Duration("max-lag"), Zone: c.String("zone"), Version: buildVersion(),
 		HoldTimeout: c.Duration("hold-timeout"), DrainTimeout: c.Duration("drain-timeout"),
@@ -145,8 +144,6 @@ func proxyOptions(settings *connSettings) (proxy.Options, error) {
 		return o, usagef("--proxy-protocol-from: %v (see vedette proxy --help)", err)
 	}
 	o.UnixSocket, o.UnixSocketPerm = c.String("unixsocket"), os.FileMode(perm)
-	settings.reloadCredentials(&a)
-	o.Sentinel.Reload, o.ServerReload = passwordOnly(a.Sentinel.Reload), passwordOnly(a.Node.Reload)
 	if len(o.Bind) == 0 {
 		o.Bind = []string{"127.0.0.1", "-::1"}
 	}
@@ -154,16 +151,6 @@ func proxyOptions(settings *connSettings) (proxy.Options, error) {
 		return o, usagef("%s (see vedette proxy --help)", problem)
 	}
 	return o, nil
-}
-
-// passwordOnly limits reload to the password, because the proxy's dialer performs the TLS handshake.
-func passwordOnly(reload func(client.Options) client.Options) func(client.Options) client.Options {
-	return func(o client.Options) client.Options {
-		if reload != nil {
-			o.Password = reload(o).Password
-		}
-		return o
-	}
 }
 
 func invalidProxyOption(o *proxy.Options) string {

@@ -6,7 +6,6 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/vedette-ha/vedette/cli/internal/daemon"
 	"github.com/vedette-ha/vedette/internal/admin/profile"
 	"github.com/vedette-ha/vedette/proxy"
 )
@@ -31,10 +30,7 @@ func proxyMigrationTarget(ctx context.Context, c *cli.Context, own *proxy.Option
 	if err != nil {
 		return nil, err
 	}
-	settings.reloadCredentials(&a)
-	o := &proxy.Options{Master: cmp.Or(p.Values["master"], own.Master), Sentinels: p.Sentinels, Sentinel: a.Sentinel,
-		ServerUser: a.Node.Username, ServerPassword: a.Node.Password, ServerReload: passwordOnly(a.Node.Reload), Log: own.Log}
-	o.Sentinel.Reload = passwordOnly(a.Sentinel.Reload)
-	daemon.SecureProxyUpstream(ctx, settings.tlsConfig, o)
+	o := &proxy.Options{Master: cmp.Or(p.Values["master"], own.Master), Log: own.Log}
+	connectProxy(ctx, settings, a, o)
 	return o, nil
 }

@@ -32,7 +32,7 @@ func newMigrationTarget(o Options) *Proxy {
 	}
 	o.Master, o.Sentinels, o.Sentinel, o.DialServer, o.SecureServer = to.Master, to.Sentinels, to.Sentinel, to.DialServer, to.SecureServer
 	o.ServerUser, o.ServerPassword, o.ServerReload, o.MigrateTo = to.ServerUser, to.ServerPassword, to.ServerReload, nil
-	o.SecureSentinel, o.Lookup = to.SecureSentinel, to.Lookup
+	o.SecureSentinel, o.Lookup, o.ReloadSentinels = to.SecureSentinel, to.Lookup, to.ReloadSentinels
 	o.Log = o.Log.With().Str("side", "target").Logger()
 	return New(o)
 }

@@ -58,6 +58,8 @@ type Options struct {
 	Master    string         // name of the replica set
 	Sentinels []string       // host:port of some of its sentinels
 	Sentinel  client.Options // TLS and credentials for sentinels
+	// ReloadSentinels, if set, returns the current value of Sentinels. One goroutine calls it once a second.
+	ReloadSentinels func() []string
 	// DialServer connects to a data server. It includes any TLS handshake, unless SecureServer is set. The
 	// default is plain TCP.
 	DialServer client.DialFunc

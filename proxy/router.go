@@ -59,6 +59,7 @@ func newRouter(opts *Options, ports []*port, fail func(error)) *router {
 func (d *router) run(ctx context.Context) {
 	defer d.names.resolver.Close()
 	defer d.running.Wait()
+	d.running.Go(func() { d.reloadSentinels(ctx) })
 	for {
 		d.updateLinks(ctx)
 		select {

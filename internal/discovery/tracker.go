@@ -46,12 +46,25 @@ type source struct {
 // NewTracker returns a Tracker that knows only the configured sentinels.
 func NewTracker(seeds []string) *Tracker {
 	t := &Tracker{}
+	t.SetSeeds(seeds)
+	return t
+}
+
+// SetSeeds replaces the configured sentinels. Once there is a master, a former seed is kept like a learned
+// sentinel, so that a wrong list does not disconnect the Tracker from its deployment.
+func (t *Tracker) SetSeeds(seeds []string) {
+	t.seeds = nil
 	for _, addr := range seeds {
+		if !slices.Contains(t.seeds, addr) {
+			t.seeds = append(t.seeds, addr)
+		}
 		if t.source(addr) == nil {
-			t.seeds, t.sources = append(t.seeds, addr), append(t.sources, &source{addr: addr})
+			t.sources = append(t.sources, &source{addr: addr})
 		}
 	}
-	return t
+	if t.anchor == nil {
+		t.sources = slices.DeleteFunc(t.sources, func(s *source) bool { return !slices.Contains(seeds, s.addr) })
+	}
 }
 
 func (t *Tracker) source(addr string) *source {
@@ -61,7 +74,7 @@ func (t *Tracker) source(addr string) *source {
 	return nil
 }
 
-// Sentinels returns the addresses to poll: the seeds, then the peers of the deployment's sentinels.
+// Sentinels returns the addresses to poll: the seeds, and the peers of the deployment's sentinels.
 func (t *Tracker) Sentinels() (addrs []string) {
 	for _, s := range t.sources {
 		addrs = append(addrs, s.addr)

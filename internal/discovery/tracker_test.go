@@ -35,6 +35,7 @@ func reportOf(addr, master string, epoch uint64) *Report {
 
 func TestTrackerChoosesTheMaster(t *testing.T) {
 	// A step is "second sentinel master epoch expected". The master "-" is a failed poll, or none expected.
+	// The step "seeds xyz" changes the seeds.
 	const running = "0 a A 5 -, 0 b A 5 A, 0 c A 5 A, "
 	for name, tt := range map[string]struct{ seeds, steps string }{
 		"the highest epoch wins":           {"abc", running + "0 a B 6 B, 0 b A 5 B, 0 c A 5 B, 60 b A 5 B"},
@@ -57,9 +58,17 @@ func TestTrackerChoosesTheMaster(t *testing.T) {
 		"two take addresses, our master serves":   {"abc", running + "0 b X 9 A, 0 c X 9 A, 60 c X 9 A"},
 		"the deployment is rebuilt":               {"abc", running + "0 a X 0 A, 0 b X 0 A, 0 c X 0 A, 5 a X 0 X, 5 b Y 1 Y"},
 		"it is rebuilt behind one address":        {"a", "0 a A 5 A, 0 b A 5 A, 0 b - 0 A, 0 c - 0 A, 1 a X 0 A, 6 a X 0 X"},
+
+		"new seeds are foreign":      {"abc", running + "seeds xyz, 0 x X 9 A, 0 y X 9 A, 0 z X 9 A, 60 x X 9 A, 60 a B 6 B"},
+		"new seeds follow a rebuild": {"abc", running + "0 a - 0 A, 0 b - 0 A, 0 c - 0 A, seeds xyz, 0 x X 0 A, 0 y X 0 A, 5 x X 0 X"},
+		"new seeds precede a master": {"xyz", "0 x X 9 -, seeds a, 0 y X 9 -, 0 a A 5 A"},
 	} {
 		tracker, start := NewTracker(strings.Split(tt.seeds, "")), time.Now()
 		for step := range strings.SplitSeq(tt.steps, ", ") {
+			if seeds, ok := strings.CutPrefix(step, "seeds "); ok {
+				tracker.SetSeeds(strings.Split(seeds, ""))
+				continue
+			}
 			var second time.Duration
 			var from, master, want string
 			var epoch uint64

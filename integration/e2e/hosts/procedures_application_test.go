@@ -56,7 +56,10 @@ func replaceEveryHost(_ *testing.T, f *hosts.Fleet) {
 		f.Run("vedette init --replace "+old+" "+successor, "ssh "+successor+" vedette install - < vedette-deploy/bundles/"+successor+".tar")
 		f.AwaitHealthy()
 	}
-	f.Run(hosts.InstallApplication, "ssh app1 systemctl restart vedette-proxy-mymaster", hosts.InstallApplication)
+	f.Run(hosts.InstallApplication)
+	f.AwaitOutput("ssh app1 journalctl | grep 'configured sentinels'", "10.0.0.6:26379")
+	increment()
+	f.Run("ssh app1 systemctl restart vedette-proxy-mymaster", hosts.InstallApplication)
 }
 
 // A local proxy whose certificate has expired serves again after the renewal, without a restart.
