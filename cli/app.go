@@ -10,6 +10,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/vedette-ha/vedette/cli/internal/logging"
 	"github.com/vedette-ha/vedette/cli/internal/sh"
 	"github.com/vedette-ha/vedette/internal/resp"
 )
@@ -74,7 +75,7 @@ func Run(ctx context.Context, args []string, std Streams) int {
 
 // printError prints err with control characters escaped, since it may quote a server or a file.
 func printError(std Streams, err error) {
-	fmt.Fprintln(std.Err, "vedette: "+resp.PrintableLines(err.Error()))
+	fmt.Fprintln(logging.Errors(std.Err), "vedette: "+resp.PrintableLines(err.Error()))
 }
 
 // exitStatus is an error that sets the exit status without printing a message.

@@ -203,7 +203,7 @@ func (p *process) abort(err error, d *daemon) int {
 		return p.fail(err)
 	}
 	if d.parentWaiting() {
-		fmt.Fprintln(p.env.Err, err)
+		fmt.Fprintln(logging.Errors(p.env.Err), err)
 	}
 	return 1
 }
@@ -216,7 +216,7 @@ func (p *process) fail(err error) int {
 	p.beginExitRecord()
 	p.exit.Fail(startcheck.Reason(err))
 	printf := func(format string, args ...any) {
-		fmt.Fprint(p.env.Err, resp.PrintableLines(fmt.Sprintf(format, args...)))
+		fmt.Fprint(logging.Errors(p.env.Err), resp.PrintableLines(fmt.Sprintf(format, args...)))
 	}
 	switch {
 	case errors.As(err, &line):

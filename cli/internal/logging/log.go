@@ -1,5 +1,5 @@
 // Package logging writes the log of a daemon: as JSON, as text on a terminal or in the Redis format, to a
-// stream, a file or syslog.
+// stream, a file, syslog or systemd's journal.
 package logging
 
 import (
@@ -37,7 +37,7 @@ type Log struct {
 // New creates the logger. It uses the Redis log format if asRedis is set, colored text on a
 // terminal, and JSON otherwise.
 func New(s Settings, asRedis bool, stdout io.Writer) (*Log, error) {
-	out := stdout
+	out := withPriorities(stdout, zerolog.InfoLevel)
 	if s.File != "" {
 		f := reopeningFile{s.File}
 		if err := f.check(); err != nil {

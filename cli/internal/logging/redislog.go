@@ -22,14 +22,14 @@ import (
 // It is safe for concurrent use.
 type redisLines struct {
 	mu   sync.Mutex // guards out; held while one line is written
-	out  io.Writer
+	out  zerolog.LevelWriter
 	pid  int
 	now  func() time.Time
 	role atomic.Int32 // 'M' master, 'S' replica, 'X' sentinel, 'C' still starting
 }
 
 func newRedisLines(out io.Writer, pid int) *redisLines {
-	l := &redisLines{out: out, pid: pid, now: time.Now}
+	l := &redisLines{out: zerolog.MultiLevelWriter(out), pid: pid, now: time.Now}
 	l.setRole('C')
 	return l
 }
@@ -48,7 +48,7 @@ func (l *redisLines) WriteLevel(level zerolog.Level, event []byte) (int, error) 
 	line = append([]byte(resp.Printable(string(appendPlain(line, event)))), '\n')
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if _, err := l.out.Write(line); err != nil {
+	if _, err := l.out.WriteLevel(level, line); err != nil {
 		return 0, err
 	}
 	return len(event), nil
