@@ -94,9 +94,13 @@ func failOverToZone(c *cli.Context, d *admin.Deployment, std Streams) error {
 }
 
 func failOverMaster(c *cli.Context, d *admin.Deployment, std Streams, p *admin.Snapshot, m *admin.Master) error {
-	if c.Bool("here") && !runsHere(c.Context, d, m) {
-		printLinef(std.Out, "The master %s is not running here: nothing to do.", m.Addr)
-		return nil
+	if c.Bool("here") {
+		if here, err := runsHere(c.Context, d, m); err != nil {
+			return fmt.Errorf("cannot tell whether the master %s is running here: %w", m.Addr, err)
+		} else if !here {
+			printLinef(std.Out, "The master %s is not running here: nothing to do.", m.Addr)
+			return nil
+		}
 	}
 	r := admin.SwitchRequest{Name: m.Name, Sentinel: m.Source, To: c.String("to"), Zone: c.String("zone"), CatchUp: c.Duration("catch-up"),
 		Coordinated: c.Bool("coordinated"), Force: c.Bool("force"), AcceptLoss: c.Bool("accept-data-loss"), TakeOver: c.Bool("takeover")}
@@ -164,7 +168,11 @@ func withFlagNames(reply string) string {
 // since the master may be announced under a host name or through NAT. A proxy's port replies with the
 // master's run ID too, so the reply must come from the process that owns the port. The process ID alone
 // does not show that, since it is 1 in most containers.
-func runsHere(ctx context.Context, d *admin.Deployment, m *admin.Master) bool {
+//
+// It returns an error if it cannot rule out the process that has the master's port on this host.
+func runsHere(ctx context.Context, d *admin.Deployment, m *admin.Master) (bool, error) {
+	_, port, _ := net.SplitHostPort(m.Addr)
+	var doubt error
 	for _, p := range localProcesses() {
 		if p.mayRelay() {
 			continue
@@ -172,11 +180,16 @@ func runsHere(ctx context.Context, d *admin.Deployment, m *admin.Master) bool {
 		for _, addr := range p.addrs {
 			v, err := d.Data(ctx, addr, "INFO", "server")
 			if fields := info.Map(v.Text()); err == nil && m.RunID != "" && fields["run_id"] == m.RunID && fields["process_id"] == p.pid {
-				return true
+				return true, nil
+			} else if err != nil && strings.HasSuffix(addr, ":"+port) {
+				doubt = fmt.Errorf("ask %s: %w", addr, err)
 			}
 		}
 	}
-	return false
+	if hasHiddenListener(port) {
+		doubt = fmt.Errorf("inspecting the process on port %s needs its user, or root with CAP_SYS_PTRACE", port)
+	}
+	return false, doubt
 }
 
 // validateTarget checks that to is empty or a known replica of m.

@@ -3,6 +3,7 @@ package cli
 import (
 	"bufio"
 	"encoding/hex"
+	"maps"
 	"net"
 	"os"
 	"path/filepath"
@@ -46,7 +47,7 @@ func localProcesses() (list []localProcess) {
 	exes, _ := filepath.Glob("/proc/[0-9]*/exe")
 	for _, exe := range exes {
 		dir := filepath.Dir(exe)
-		if to, err := os.Readlink(exe); err != nil || to != self || filepath.Base(dir) == strconv.Itoa(os.Getpid()) {
+		if to, err := os.Readlink(exe); err != nil || !isSameProgram(to, self) || filepath.Base(dir) == strconv.Itoa(os.Getpid()) {
 			continue
 		}
 		var addrs []string
@@ -63,6 +64,24 @@ func localProcesses() (list []localProcess) {
 		}
 	}
 	return list
+}
+
+// isSameProgram reports whether a process's executable is self, or was until an upgrade deleted it or kept it
+// as a backup.
+func isSameProgram(exe, self string) bool {
+	return strings.TrimSuffix(strings.TrimSuffix(exe, " (deleted)"), ".old") == strings.TrimSuffix(self, ".old")
+}
+
+// hasHiddenListener reports whether a process that this one may not inspect listens on a TCP port.
+func hasHiddenListener(port string) bool {
+	hidden := listeningSockets()
+	maps.DeleteFunc(hidden, func(_, addr string) bool { return !strings.HasSuffix(addr, ":"+port) })
+	fds, _ := filepath.Glob("/proc/[0-9]*/fd/*")
+	for _, fd := range fds {
+		to, _ := os.Readlink(fd)
+		delete(hidden, to)
+	}
+	return len(hidden) > 0
 }
 
 // innermostPID returns the ID that the process with the /proc directory dir has in its own PID namespace.
