@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/urfave/cli/v2"
@@ -34,6 +35,7 @@ func installCommand(std Streams) *cli.Command {
 			&cli.StringFlag{Name: "root", Usage: "install below `DIRECTORY`, for the current user and without systemd"},
 			&cli.IntFlag{Name: "port", DefaultText: strconv.Itoa(bundle.ProxyPort), Usage: "loopback `PORT` of the application bundle's proxy"},
 			&cli.StringFlag{Name: "name", DefaultText: "the master's", Usage: "`NAME` of that proxy or of the backup, if the host has several"},
+			switchFlag("update-units", "without a bundle: add this version's settings to the units of the local proxies"),
 		},
 		Action: func(c *cli.Context) error { return installBundle(c, std) },
 	}
@@ -58,16 +60,37 @@ changed, and a proxy or backup whose deployment was rebuilt at other addresses.
     ssh root@10.0.0.1 vedette install - < vedette-deploy/bundles/10.0.0.1.tar
     ssh root@app1 vedette install - < vedette-deploy/bundles/application.tar`
 
-func installBundle(c *cli.Context, std Streams) (err error) {
+// hostOptions reads the flags that install and uninstall share.
+func hostOptions(c *cli.Context, std Streams) (o install.Options, err error) {
+	o = install.Options{Wait: c.Duration("wait"), Units: std.Units, Progress: linePrinter(std)}
 	switch {
+	case o.Wait <= 0:
+		return o, usagef("--wait must be positive (see vedette %s --help)", c.Command.Name)
+	case c.IsSet("root") && c.String("root") == "":
+		return o, usagef("--root is empty")
+	case c.IsSet("root"):
+		if o.Root, err = filepath.Abs(c.String("root")); err != nil {
+			return o, err
+		}
+		o.Root = strings.TrimSuffix(o.Root, "/")
+	}
+	o.Executable, err = os.Executable()
+	return o, err
+}
+
+func installBundle(c *cli.Context, std Streams) error {
+	o, err := hostOptions(c, std)
+	switch {
+	case err != nil:
+		return err
+	case c.Bool("update-units") && (c.NArg() > 0 || slices.ContainsFunc([]string{"port", "name", "nat", "start-command"}, c.IsSet)):
+		return usagef("--update-units takes neither a bundle nor its options")
+	case c.Bool("update-units"):
+		return install.UpdateUnits(c.Context, o)
 	case c.NArg() != 1:
 		return usagef("expected one bundle, or - for standard input (see vedette install --help)")
-	case c.Duration("wait") <= 0:
-		return usagef("--wait must be positive (see vedette install --help)")
 	case c.Bool("no-start") && c.IsSet("start-command"):
 		return usagef("--no-start cannot be combined with --start-command")
-	case c.IsSet("root") && c.String("root") == "":
-		return usagef("--root is empty")
 	case c.IsSet("name") && c.String("name") == "":
 		return usagef("--name is empty")
 	case c.IsSet("port") && (c.Int("port") < 1024 || c.Int("port") > 65535):
@@ -93,19 +116,8 @@ func installBundle(c *cli.Context, std Streams) (err error) {
 	case b.backup != nil && (c.Bool("nat") || c.IsSet("port")):
 		return usagef("--nat and --port do not apply to the backup bundle, whose process has no port")
 	}
-	o := install.Options{StartCommand: c.String("start-command"), NoStart: c.Bool("no-start"), NAT: c.Bool("nat"), Wait: c.Duration("wait"),
-		Units: std.Units, Validate: validateConf, Progress: linePrinter(std), ProxyPort: c.Int("port"), ProxyName: c.String("name")}
-	if o.Executable, err = os.Executable(); err != nil {
-		return err
-	}
-	if c.IsSet("root") {
-		if o.Root, err = filepath.Abs(c.String("root")); err != nil {
-			return err
-		}
-		if o.Root == "/" {
-			o.Root = ""
-		}
-	}
+	o.StartCommand, o.NoStart, o.NAT = c.String("start-command"), c.Bool("no-start"), c.Bool("nat")
+	o.Validate, o.ProxyPort, o.ProxyName = validateConf, c.Int("port"), c.String("name")
 	switch {
 	case b.application != nil:
 		return install.RunProxy(c.Context, b.application, o)

@@ -48,7 +48,7 @@ func RunBackup(ctx context.Context, b *bundle.Backup, o Options) error {
 	}
 	// Stop first: once the files are written, a second run could not tell that a restart is due.
 	if reason := in.restartReason(); reason != "" {
-		if err := in.stop(ctx, in.process(), in.etc(bundle.ProfileFile), reason); err != nil {
+		if err := in.interrupt(ctx, "stop", in.process(), in.etc(bundle.ProfileFile), reason); err != nil {
 			return err
 		}
 	}
@@ -81,7 +81,8 @@ func (in *backupInstaller) etc(file string) string {
 	return filepath.Join(in.Root, bundle.BackupConfigDir, in.name, file)
 }
 
-func (in *backupInstaller) workDir() string { return in.Root + "/var/cache/" + in.process().Unit() }
+// workDir returns the work directory of a backup process.
+func (o *Options) workDir(p service.Process) string { return o.Root + "/var/cache/" + p.Unit() }
 
 // command returns the command line of the process. It is complete, so that any service manager can run it.
 func (in *backupInstaller) command(binary string) string {
@@ -94,7 +95,7 @@ func (in *backupInstaller) command(binary string) string {
 	if len(words) > 0 {
 		words = slices.Insert(words, 0, "/usr/bin/env")
 	}
-	words = append(words, binary, "backup", "run", "--profile", in.etc(bundle.ProfileFile), "--work-dir", in.workDir())
+	words = append(words, binary, "backup", "run", "--profile", in.etc(bundle.ProfileFile), "--work-dir", in.workDir(in.process()))
 	if in.b.Backup.Encrypted {
 		words = append(words, "--encrypt-to", in.etc(bundle.RecipientFile))
 	}
@@ -123,7 +124,7 @@ func (in *backupInstaller) chooseName(context.Context) error {
 		}
 	}
 	if exists(in.etc(bundle.BackupManifestFile)) || exists(in.unitPath(in.process())) {
-		return fmt.Errorf("%s on this host belongs to another deployment; install this one next to it with --name", in.process().Unit())
+		return fmt.Errorf("%s on this host belongs to another deployment; install this one next to it with --name, or remove it with vedette uninstall --only backup", in.process().Unit())
 	}
 	return nil
 }
@@ -191,7 +192,7 @@ func (in *backupInstaller) writeFiles(ctx context.Context) error {
 	}
 	// Only the service can read its files, and it cannot change them.
 	shared := owner{os.Geteuid(), user.gid}
-	err = cmp.Or(ensureDir(in.Root+bundle.BackupConfigDir, 0o755, 0o755, owner{-1, -1}), ensureDir(in.workDir(), 0o700, 0o700, user), in.ownLocation(user))
+	err = cmp.Or(ensureDir(in.Root+bundle.BackupConfigDir, 0o755, 0o755, owner{-1, -1}), ensureDir(in.workDir(in.process()), 0o700, 0o700, user), in.ownLocation(user))
 	for _, dir := range []string{"", "tls", "secrets"} {
 		err = cmp.Or(err, ensureDir(in.etc(dir), 0o750, 0o750, shared))
 	}

@@ -15,6 +15,21 @@ import (
 // serviceUser runs the services. The Debian package creates the same user.
 const serviceUser = "vedette"
 
+// hostFile is a file of a host's bundle in [bundle.ConfigDir].
+type hostFile struct {
+	name string
+	mode fs.FileMode
+}
+
+// hostFiles returns them in the order in which they are written.
+func hostFiles() []hostFile {
+	return []hostFile{
+		{bundle.ManifestFile, 0o600}, {bundle.CAFile, 0o644}, {string(reference.Dashboard), 0o640},
+		{string(reference.ServerAdmin), 0o600}, {string(reference.SentinelAdmin), 0o600}, {bundle.ProfileFile, 0o644},
+		{bundle.HostCertFile, 0o640}, // last, because it tells vedette rotate that the others are in place
+	}
+}
+
 // writeFiles creates the user, the directories and the files. The manifest comes first: it marks the
 // host as ours, so that an interrupted installation can be repeated.
 func (in *installer) writeFiles(ctx context.Context, confs map[string]string, installed bool) error {
@@ -29,14 +44,7 @@ func (in *installer) writeFiles(ctx context.Context, confs map[string]string, in
 			return err
 		}
 	}
-	for _, f := range []struct {
-		name string
-		mode fs.FileMode
-	}{
-		{bundle.ManifestFile, 0o600}, {bundle.CAFile, 0o644}, {string(reference.Dashboard), 0o640},
-		{string(reference.ServerAdmin), 0o600}, {string(reference.SentinelAdmin), 0o600}, {bundle.ProfileFile, 0o644},
-		{bundle.HostCertFile, 0o640}, // last, because it tells vedette rotate that the others are in place
-	} {
+	for _, f := range hostFiles() {
 		if err := in.put(in.etc(f.name), in.b.Files[f.name], f.mode, shared); err != nil {
 			return err
 		}

@@ -128,7 +128,7 @@ func (in *installer) checkHost(ctx context.Context) (installed bool, err error) 
 	case err != nil:
 		return false, fmt.Errorf("%s: %w", in.etc(bundle.ManifestFile), err)
 	case old.ID != in.b.ID:
-		return false, fmt.Errorf("this host belongs to another deployment. To discard it, stop its services and move %s, %s and %s away",
+		return false, fmt.Errorf("this host belongs to another deployment. To discard it, run vedette uninstall --only host --purge, or stop its services and move %s, %s and %s away",
 			in.etc(""), in.Root+bundle.ServerDir, in.Root+bundle.SentinelDir)
 	case old.Rebuild != in.b.Rebuild && old.Serial <= in.b.Serial:
 		return false, fmt.Errorf("this host was installed before the deployment was rebuilt, and its data may be newer than the backup. "+

@@ -47,13 +47,17 @@ func RunProxy(ctx context.Context, a *bundle.Application, o Options) error {
 			return fmt.Errorf("%w\nNothing was changed", err)
 		}
 	}
-	if profile := in.etc(bundle.ProfileFile); in.rebuilt && losesSentinels(profile, in.a.Files[bundle.ProfileFile]) {
-		if err := in.stop(ctx, in.process(), profile, "the deployment was rebuilt at other addresses"); err != nil {
-			return err
-		}
-	}
+	profile := in.etc(bundle.ProfileFile)
+	moved := in.rebuilt && losesSentinels(profile, in.a.Files[bundle.ProfileFile])
 	if err := in.writeFiles(ctx); err != nil {
 		return err
+	}
+	// The proxy reloads its sentinels, but stays with the former deployment while one of its sentinels responds.
+	// Unlike a stop, a restart keeps the clients connected.
+	if moved {
+		if err := in.interrupt(ctx, "try-restart", in.process(), profile, "the deployment was rebuilt at other addresses"); err != nil {
+			return err
+		}
 	}
 	if !in.startsServices() {
 		in.say("The proxy was not started. Its command is:\n  vedette %s", in.arguments())
@@ -116,6 +120,9 @@ func (in *proxyInstaller) chooseName(context.Context) error {
 	}
 	if _, taken := proxies[in.name]; taken {
 		return fmt.Errorf("the proxy %s on this host belongs to another deployment; install this one next to it with --name and --port", in.name)
+	}
+	if isOurUnit(in.unitPath(in.process())) {
+		return fmt.Errorf("%s is left from an earlier installation; remove it with vedette uninstall --only proxy --name %s", in.process().Unit(), in.name)
 	}
 	paths := []string{in.unitPath(in.process()), in.socket()}
 	for file := range in.a.Files {
@@ -222,6 +229,9 @@ func (in *proxyInstaller) writeFiles(ctx context.Context) error {
 	binary, err := in.ensureBinary(false)
 	if err == nil && !exists(in.unitPath(in.process())) {
 		err = in.writeUnit(in.process(), func(u *systemd.Unit) { in.adaptUnit(u, binary) })
+	}
+	if err == nil {
+		err = in.updateProxyUnit(in.process())
 	}
 	if err != nil {
 		return err

@@ -25,18 +25,16 @@ func losesSentinels(path string, newProfile []byte) bool {
 	return len(old) > 0 && 2*len(kept) <= len(old)
 }
 
-// stop stops p gracefully if it is running. Without systemd, it recognizes p by its profile.
-func (o *Options) stop(ctx context.Context, p service.Process, profile, reason string) error {
+// interrupt ends p gracefully if it is running, and the caller then starts it. verb is the command for systemd:
+// stop, or try-restart. Without systemd, it recognizes p by its profile.
+func (o *Options) interrupt(ctx context.Context, verb string, p service.Process, profile, reason string) error {
 	if !o.startsServices() {
 		o.say("Restart %s if it is running: %s.", p.Unit(), reason)
 		return nil
 	}
 	o.say("Restarting %s: %s.", p.Unit(), reason)
 	if o.usesSystemd() {
-		if _, err := service.Run(ctx, "systemctl", "stop", p.Unit()); err != nil {
-			return fmt.Errorf("systemctl stop %s: %w", p.Unit(), err)
-		}
-		return nil
+		return o.systemctl(ctx, verb, p)
 	}
 	pid := findProcess(p.Role, profile)
 	if pid == 0 {
@@ -58,6 +56,22 @@ func findProcess(role, profile string) int {
 		if line := "/" + filepath.Base(program) + " " + strings.ReplaceAll(args, "\x00", " "); strings.HasPrefix(line, command) && strings.Contains(line, " --profile "+profile+" ") {
 			pid, _ := strconv.Atoi(filepath.Base(filepath.Dir(path)))
 			return pid
+		}
+	}
+	return 0
+}
+
+// findProcessIn returns the ID of the data server or sentinel whose working directory is dir, or 0. Its command
+// line does not tell, because it has become a process title.
+func findProcessIn(dir string) int {
+	want, _ := os.Stat(dir)
+	paths, _ := filepath.Glob("/proc/[0-9]*") // the pattern is valid
+	for _, path := range paths {
+		pid, _ := strconv.Atoi(filepath.Base(path))
+		if name, _ := os.ReadFile(path + "/comm"); strings.HasPrefix(string(name), "vedette") && pid != os.Getpid() {
+			if cwd, _ := os.Stat(path + "/cwd"); os.SameFile(cwd, want) {
+				return pid
+			}
 		}
 	}
 	return 0

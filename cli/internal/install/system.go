@@ -27,6 +27,8 @@ func (o *Options) say(format string, args ...any) { o.Progress(fmt.Sprintf(forma
 
 func (o *Options) usesSystemd() bool { return o.Root == "" && o.StartCommand == "" }
 
+func (o *Options) systemdRuns() bool { return o.usesSystemd() && exists("/run/systemd/system") }
+
 func (o *Options) startsServices() bool { return !o.NoStart && (o.Root == "" || o.StartCommand != "") }
 
 // plainPath matches paths that need no quoting in a configuration file, a unit or a shell.
@@ -37,13 +39,22 @@ func (o *Options) check(p service.Process) error {
 	if _, err := service.Expand(o.StartCommand, p); err != nil {
 		return err
 	}
+	if err := o.checkRoot("installing"); err != nil {
+		return err
+	}
+	if o.usesSystemd() && !o.NoStart && !o.systemdRuns() {
+		return errors.New("systemd is not running on this host; use --start-command for another service manager, or --no-start")
+	}
+	return nil
+}
+
+// checkRoot returns an error if this process cannot work below Root.
+func (o *Options) checkRoot(activity string) error {
 	switch {
 	case !plainPath.MatchString(o.Root):
 		return fmt.Errorf("--root may contain only letters, digits and _ . / + -; got %q", o.Root)
 	case o.Root == "" && os.Geteuid() != 0:
-		return errors.New("installing requires root; use sudo, or --root DIR for a private installation")
-	case o.usesSystemd() && !o.NoStart && !exists("/run/systemd/system"):
-		return errors.New("systemd is not running on this host; use --start-command for another service manager, or --no-start")
+		return errors.New(activity + " requires root; use sudo, or --root DIR for a private installation")
 	}
 	return nil
 }
@@ -156,18 +167,26 @@ func (o *Options) unitPath(p service.Process) string {
 	return o.Root + "/etc/systemd/system/" + p.Unit() + ".service"
 }
 
+// unitHeader marks the units that this package may update and remove.
+const unitHeader = "# Written by vedette install.\n"
+
+// unitTemplate returns a role's unit in deploy/systemd.
+func (o *Options) unitTemplate(role string) (systemd.Unit, error) {
+	text, err := fs.ReadFile(o.Units, service.Process{Role: role}.Unit()+".service")
+	if err != nil {
+		return systemd.Unit{}, err
+	}
+	return systemd.ParseUnit(text)
+}
+
 // writeUnit writes the unit of p: the one in deploy/systemd for its role, after adapt.
 func (o *Options) writeUnit(p service.Process, adapt func(*systemd.Unit)) error {
-	text, err := fs.ReadFile(o.Units, service.Process{Role: p.Role}.Unit()+".service")
-	if err != nil {
-		return err
-	}
-	unit, err := systemd.ParseUnit(text)
+	unit, err := o.unitTemplate(p.Role)
 	if err != nil {
 		return err
 	}
 	adapt(&unit)
-	return o.put(o.unitPath(p), []byte("# Written by vedette install.\n"+unit.String()), 0o644, owner{-1, -1})
+	return o.put(o.unitPath(p), []byte(unitHeader+unit.String()), 0o644, owner{-1, -1})
 }
 
 // setFixedUser replaces the unit's dynamic user, which could not read renewed certificates.
@@ -178,11 +197,21 @@ func setFixedUser(u *systemd.Unit, user string) {
 }
 
 func (o *Options) reloadUnits(ctx context.Context) error {
-	if !o.usesSystemd() || !exists("/run/systemd/system") {
+	if !o.systemdRuns() {
 		return nil
 	}
 	if _, err := service.Run(ctx, "systemctl", "daemon-reload"); err != nil {
 		return fmt.Errorf("systemctl daemon-reload: %w", err)
+	}
+	return nil
+}
+
+// systemctl applies a command such as stop to p, and waits for its effect.
+func (o *Options) systemctl(ctx context.Context, verb string, p service.Process) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, o.Wait, fmt.Errorf("timed out after %v", o.Wait))
+	defer cancel()
+	if _, err := service.Run(ctx, "systemctl", verb, p.Unit()); err != nil {
+		return fmt.Errorf("systemctl %s %s: %w", verb, p.Unit(), err)
 	}
 	return nil
 }

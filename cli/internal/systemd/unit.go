@@ -94,6 +94,16 @@ func (u *Unit) Service() map[string]string {
 	return settings
 }
 
+// Values returns every value of a setting, or nil.
+func (u *Unit) Values(section, name string) (values []string) {
+	for _, o := range u.options {
+		if o.Section == section && o.Name == name {
+			values = append(values, o.Value)
+		}
+	}
+	return values
+}
+
 // Add appends a setting to a section, and keeps any others of that name.
 func (u *Unit) Add(section, name, value string) {
 	u.options = append(u.options, unit.NewUnitOption(section, name, value))

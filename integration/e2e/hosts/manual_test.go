@@ -19,10 +19,13 @@ func TestManual(t *testing.T) {
 	checkDerivedMaxmemory(f, f.Run(harness.CodeOf(t, "how-to/install.md", "Installation", "")...))
 	f.Run(harness.CodeOf(t, "how-to/install.md", "Connecting applications", "")...)
 	f.Step("clients", runClientsPage)
+	f.Run("vedette cli --profile vedette-deploy/application/profile -e -h 10.0.0.2 -p 6380 config get notify-keyspace-events")
 	w := startWriter(f)
 	f.Step("rotate", rotateAdminUndisturbed)
 	f.Step("interrupted restart", interruptRestart)
 	checkAfterProcedure(f, w)
+	f.Step("journal", checkJournalPriorities)
+	f.Step("purge", purgeHost)
 }
 
 func checkDerivedMaxmemory(f *hosts.Fleet, installOutput string) {

@@ -26,6 +26,7 @@ func TestPackageLifecycle(t *testing.T) {
 	f.Step("upgrade", func(t *testing.T, f *hosts.Fleet) {
 		f.InstallPackage(newPackage, all...)
 		f.CheckStarts(1)
+		checkFailoverHere(f)
 		f.Run("vedette restart --yes", "vedette init --update")
 		harness.Equal(t, app.Reconnects(), 0)
 		f.Run("ssh root@app1 systemctl restart vedette-proxy-mymaster") // the old proxy closes its connections
@@ -39,9 +40,8 @@ func TestPackageLifecycle(t *testing.T) {
 		f.AwaitHealthy()
 		app.AwaitProgress()
 	})
-	f.Step("remove", func(t *testing.T, f *hosts.Fleet) {
-		f.Run(hosts.On(f.Master(), `apt-get remove -qq vedette; test -z "$(pidof vedette)"; test -d /var/lib/vedette/appendonlydir`))
-	})
+	f.Step("remove", func(t *testing.T, f *hosts.Fleet) { removeAndReinstall(t, f, newPackage) })
 	app.Verify()
 	harness.Equal(t, app.Reconnects(), reconnects)
+	f.Step("reboot the application host", rebootApplicationHost)
 }

@@ -1,0 +1,101 @@
+package cli
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/vedette-ha/vedette/cli/internal/install"
+	"github.com/vedette-ha/vedette/cli/internal/service"
+)
+
+func uninstallCommand(std Streams) *cli.Command {
+	return &cli.Command{
+		Name:         "uninstall",
+		Usage:        "stop and remove what vedette install has put on this host",
+		UsageText:    "vedette uninstall [option ...]",
+		Description:  uninstallDescription,
+		OnUsageError: badUsage,
+		Before:       optionsOnly,
+		Flags: []cli.Flag{
+			&cli.StringFlag{Name: "only", Usage: "remove only one `KIND` of bundle: host, proxy or backup"},
+			&cli.StringFlag{Name: "name", Usage: "remove only the proxy or backup with this `NAME`"},
+			&cli.StringFlag{Name: "deployment", Usage: "remove only the bundles of the deployment with this `ID`, from its deployment.json"},
+			switchFlag("purge", "also delete the data, the processes' configuration and the units' drop-ins"),
+			switchFlag("keep-config", "keep the certificates, passwords and profiles"),
+			switchFlag("dry-run", "print the steps, and change nothing"),
+			&cli.BoolFlag{Name: "yes", Aliases: []string{"y"}, DisableDefaultText: true, Usage: "skip the confirmation prompt"},
+			&cli.DurationFlag{Name: "wait", Value: 10 * time.Minute, Usage: "`TIME` to wait for each service to stop"},
+			&cli.StringFlag{Name: "root", Usage: "remove the installation below `DIRECTORY`"},
+		},
+		Action: func(c *cli.Context) error { return uninstallHere(c, std) },
+	}
+}
+
+const uninstallDescription = `It stops the services, and removes their units, certificates and password files. The data and the
+configuration files of the data server and the sentinel stay, so the host's bundle brings it back.
+Backups and the binary always stay. The command can be run again at any time.
+
+The deployment still counts this host as a member, until vedette init --remove.
+
+    sudo vedette uninstall
+    ssh root@app1 vedette uninstall --only proxy --yes`
+
+func uninstallHere(c *cli.Context, std Streams) error {
+	removal, err := planRemoval(c, std)
+	if err != nil {
+		return err
+	}
+	if len(removal.Steps) == 0 {
+		printLinef(std.Out, "Nothing to uninstall.")
+	} else if err := runRemoval(c, std, removal); err != nil {
+		return err
+	}
+	if len(removal.Kept) > 0 {
+		printLinef(std.Out, "The data stays in %s. To use it again, install this host's bundle.", strings.Join(removal.Kept, " and "))
+	}
+	return nil
+}
+
+func planRemoval(c *cli.Context, std Streams) (*install.Removal, error) {
+	for _, flag := range []string{"only", "name", "deployment"} {
+		if c.IsSet(flag) && c.String(flag) == "" { // an unset shell variable must not select everything
+			return nil, usagef("--%s is empty", flag)
+		}
+	}
+	s := install.Scope{Kind: c.String("only"), Name: c.String("name"), Deployment: c.String("deployment"), KeepConfig: c.Bool("keep-config"), Purge: c.Bool("purge")}
+	switch {
+	case !slices.Contains([]string{"", install.Host, service.Proxy, service.Backup}, s.Kind):
+		return nil, usagef("--only must be host, proxy or backup; got %q", s.Kind)
+	case s.Kind == install.Host && s.Name != "":
+		return nil, usagef("--name applies only to a proxy or a backup")
+	case s.Purge && s.KeepConfig:
+		return nil, usagef("--purge cannot be combined with --keep-config")
+	}
+	o, err := hostOptions(c, std)
+	if err != nil {
+		return nil, err
+	}
+	return install.PlanRemoval(c.Context, s, o)
+}
+
+func runRemoval(c *cli.Context, std Streams, removal *install.Removal) error {
+	if c.Bool("dry-run") || !c.Bool("yes") {
+		printLinef(std.Out, "Uninstalling would:")
+		for _, step := range removal.Steps {
+			printLinef(std.Out, "  %s", step.Text)
+		}
+	}
+	if c.Bool("dry-run") {
+		return nil
+	}
+	if yes, err := confirmRestore(c, std, "Uninstall?"); !yes {
+		return cmp.Or(err, errors.New("nothing was changed"))
+	}
+	printLinef(std.Out, "Uninstalling:")
+	return removal.Run(c.Context)
+}
