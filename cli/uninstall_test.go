@@ -82,7 +82,8 @@ func TestUpdateUnits(t *testing.T) {
 		s.expect(0, "install --update-units --root h", "")
 		got := s.read(path)
 		s.expect(0, "install --update-units --root h", "")
-		if strings.Contains(got, "\nBefore=network.target\n") != reordered || !strings.Contains(got, "# mine") || s.read(path) != got {
+		if strings.Contains(got, "\nBefore=network.target\n") != reordered || !strings.Contains(got, "\nFileDescriptorStoreMax=") ||
+			!strings.Contains(got, "# mine") || s.read(path) != got {
 			t.Errorf("with the drop-in %q:\n%s", dropIn, s.read(path))
 		}
 	}

@@ -66,8 +66,8 @@ func updatedProxyUnit(text string, current, template systemd.Unit) string {
 		text = strings.Replace(text, afterNetwork, beforeApplications, 1)
 	}
 	const store = "FileDescriptorStoreMax"
-	if value := template.Service()[store]; value != "" && current.Values("Service", store) == nil {
-		text = strings.Replace(text, "\n[Service]\n", fmt.Sprintf("\n[Service]\n%s=%s\n", store, value), 1)
+	if current.Values("Service", store) == nil {
+		text = strings.Replace(text, "\n[Service]\n", fmt.Sprintf("\n[Service]\n%s=%s\n", store, template.Service()[store]), 1)
 	}
 	return text
 }

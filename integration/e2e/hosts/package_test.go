@@ -29,11 +29,12 @@ func TestPackageLifecycle(t *testing.T) {
 		checkFailoverHere(f)
 		f.Run("vedette restart --yes", "vedette init --update")
 		harness.Equal(t, app.Reconnects(), 0)
-		f.Run("ssh root@app1 systemctl restart vedette-proxy-mymaster") // the old proxy closes its connections
+		f.Run(restartProxy) // the old proxy closes its connections
 		f.CheckRunningBinaries()
 		app.AwaitProgress()
 	})
 	reconnects := app.Reconnects()
+	f.Step("restart the proxy", restartProxyUnderClients)
 	f.Step("reboot the master", func(t *testing.T, f *hosts.Fleet) {
 		f.AwaitHealthy()
 		f.Reboot(f.Master())
@@ -44,4 +45,6 @@ func TestPackageLifecycle(t *testing.T) {
 	app.Verify()
 	harness.Equal(t, app.Reconnects(), reconnects)
 	f.Step("reboot the application host", rebootApplicationHost)
+	f.Step("kill and stop the proxy", killAndStopProxy)
+	f.Step("roll back the proxy", func(_ *testing.T, f *hosts.Fleet) { rollBackProxy(f, oldPackage) })
 }
