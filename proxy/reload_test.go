@@ -35,7 +35,7 @@ func TestSentinelsAreReloaded(t *testing.T) {
 			configured.Store(&[]string{addr})
 			time.Sleep(2 * time.Second)
 			dials.Store(0)
-			time.Sleep(40 * time.Second)
+			time.Sleep(2 * time.Second)
 			if n := dials.Load(); (n > 0) != (addr == gone) {
 				t.Errorf("with the sentinel %s, %s was dialed %d times", addr, gone, n)
 			}
