@@ -128,6 +128,7 @@ const appDescription = `Run a complete deployment on this host, and crash its ma
 Set up a secure deployment on three hosts, and check it:
 
     vedette init 10.0.0.1 10.0.0.2 10.0.0.3
+    vedette apply
     vedette status
 
 Run a single data server, and connect with the built-in client or any Redis client:

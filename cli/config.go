@@ -2,6 +2,7 @@ package cli
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -10,7 +11,9 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/vedette-ha/vedette/cli/internal/manage"
+	"github.com/vedette-ha/vedette/cli/internal/service"
 	"github.com/vedette-ha/vedette/internal/desired"
+	"github.com/vedette-ha/vedette/internal/text/conf"
 	"github.com/vedette-ha/vedette/internal/text/glob"
 	"github.com/vedette-ha/vedette/internal/text/plural"
 )
@@ -37,11 +40,13 @@ func configSetCommand(std Streams) *cli.Command {
 		Usage:     "change settings on all servers, and keep them that way",
 		UsageText: "vedette config set NAME VALUE [NAME VALUE ...] [option ...]",
 		Description: `Every reachable server checks the values before any server changes. From then on, the sentinels
-revert a CONFIG SET of these settings within seconds; vedette config unset ends that.
+revert a CONFIG SET of these settings within seconds; vedette config unset ends that. An option of
+SENTINEL SET changes on all sentinels.
 
 The exit status is 0 if every reachable server has applied the change.
 
     vedette config set maxmemory 4gb
+    vedette config set down-after-milliseconds 3000
     vedette config set save '3600 1 300 100'
     vedette config set masterauth --value-file /run/secrets/replication`,
 		Flags: []cli.Flag{
@@ -60,19 +65,63 @@ The exit status is 0 if every reachable server has applied the change.
 		if len(args)%2 != 0 {
 			return usagef("each setting takes one value; quote a value that contains spaces (see vedette config set --help)")
 		}
-		change := desired.Change{Op: desired.SetSettings, Settings: map[string]string{}, Force: c.Bool("force")}
-		var shown []string
-		for pair := range slices.Chunk(args, 2) {
-			name := desired.CanonicalName(pair[0])
-			if _, repeated := change.Settings[name]; repeated {
-				return usagef("%s is given twice", name)
-			}
-			change.Settings[name] = pair[1]
-			shown = append(shown, fmt.Sprintf("%s is %q", name, desired.Shown(name, pair[1])))
-		}
-		warnIfVolatile(c, g, std, change.Settings)
-		return applyChange(c, g, std.Out, change, strings.Join(shown, ", ")+".")
+		return setConfig(c, g, std, args)
 	})
+}
+
+// setConfig changes settings of the data servers, and then options of the sentinels.
+func setConfig(c *cli.Context, g *manage.Group, std Streams, pairs []string) error {
+	settings, options := map[string]string{}, map[string]string{}
+	for pair := range slices.Chunk(pairs, 2) {
+		name, values := desired.CanonicalName(pair[0]), settings
+		if desired.IsMasterOption(name) && name != "no-loss" {
+			if err := checkMasterOption(name, pair[1]); err != nil {
+				return fmt.Errorf("%w. Nothing was changed", err)
+			}
+			values = options
+		}
+		if _, repeated := values[name]; repeated {
+			return usagef("%s is given twice", name)
+		}
+		values[name] = pair[1]
+	}
+	describe := func(values map[string]string) string {
+		var shown []string
+		for pair := range slices.Chunk(pairs, 2) {
+			name := desired.CanonicalName(pair[0])
+			if value, given := values[name]; given {
+				shown = append(shown, fmt.Sprintf("%s is %q", name, desired.Shown(name, value)))
+			}
+		}
+		return strings.Join(shown, ", ")
+	}
+	if value, given := settings["no-loss"]; given {
+		printLinef(std.Err, "This sets only the data servers' directive. The mode changes with vedette.yaml, or SENTINEL SET %s no-loss %s.", g.Name, value)
+	}
+	if warnIfVolatile(c, g, std, settings); len(settings) > 0 {
+		err := applyChange(c, g, std.Out, desired.Change{Op: desired.SetSettings, Settings: settings, Force: c.Bool("force")}, describe(settings)+".")
+		if err != nil || len(options) == 0 {
+			return err
+		}
+	}
+	if err := g.SetOptions(c.Context, options); err != nil && len(settings) > 0 {
+		return fmt.Errorf("the sentinels' options were not changed: %w", err)
+	} else if err != nil {
+		return err
+	}
+	return printLines(std.Out, []string{describe(options) + " on all sentinels."})
+}
+
+// checkMasterOption returns an error if sentinels reject the value of an option.
+func checkMasterOption(name, value string) error {
+	text := "sentinel monitor m 127.0.0.1 1 1\nsentinel " + name + " m " + conf.QuoteIfNeeded(value)
+	if name == "quorum" {
+		text = "sentinel monitor m 127.0.0.1 1 " + conf.QuoteIfNeeded(value)
+	}
+	if err := validateConf(service.Sentinel, text); err != nil {
+		return fmt.Errorf("%s cannot be %q: %w", name, value, cmp.Or(errors.Unwrap(err), err))
+	}
+	return nil
 }
 
 // warnIfVolatile warns about each setting that ends the power-failure guarantee of no-loss mode.
@@ -101,8 +150,8 @@ func configGetCommand(std Streams) *cli.Command {
 		Name:      "get",
 		Usage:     "show the master's settings, and where they differ",
 		UsageText: "vedette config get [PATTERN ...] [option ...]",
-		Description: `Without a pattern, it shows the managed settings and those that matter in a failover. Passwords
-are hidden.
+		Description: `Without a pattern, it shows the managed settings and those that matter in a failover. A pattern
+also matches the options of the sentinels. Passwords are hidden.
 
     vedette config get
     vedette config get 'maxmemory*' --json`,
@@ -116,7 +165,9 @@ are hidden.
 		if len(patterns) == 0 {
 			patterns = append(s.managedSettings(), desired.RelevantSettings()...)
 		}
-		names := slices.DeleteFunc(slices.Sorted(maps.Keys(s.master().Settings)), func(name string) bool {
+		values := g.Options(s.desired)
+		maps.Copy(values, s.master().Settings)
+		names := slices.DeleteFunc(slices.Sorted(maps.Keys(values)), func(name string) bool {
 			return !slices.ContainsFunc(patterns, func(p string) bool { return glob.Match(desired.CanonicalName(p), name) })
 		})
 		if len(names) == 0 {
@@ -127,7 +178,7 @@ are hidden.
 		differences := s.Differences(names...)
 		for _, name := range names {
 			_, managed := s.desired.Settings[name]
-			l := listedSetting{name, desired.Shown(name, s.master().Settings[name]), s.stateOf(desired.Item{Kind: desired.KindSetting, Name: name}, managed, differences)}
+			l := listedSetting{name, desired.Shown(name, values[name]), s.stateOf(desired.Item{Kind: desired.KindSetting, Name: name}, managed, differences)}
 			listed, rows = append(listed, l), append(rows, []string{name, cmp.Or(l.Value, `""`), l.itemState.String()})
 		}
 		s.printUnread(std.Err)

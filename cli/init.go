@@ -10,6 +10,8 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/vedette-ha/vedette/cli/internal/apply"
+	"github.com/vedette-ha/vedette/cli/internal/deployfile"
 	"github.com/vedette-ha/vedette/cli/internal/service"
 	"github.com/vedette-ha/vedette/internal/admin"
 	"github.com/vedette-ha/vedette/internal/desired"
@@ -22,7 +24,7 @@ import (
 func initCommand(std Streams) *cli.Command {
 	return &cli.Command{
 		Name:  "init",
-		Usage: "write the bundles for a secure deployment; change its hosts; renew certificates; back it up; rebuild it",
+		Usage: "write vedette.yaml, the secrets and the bundles for a secure deployment; rebuild it from a backup",
 		UsageText: "vedette init [option ...] HOST[@ZONE] HOST[@ZONE] HOST[@ZONE] ...\n" +
 			"vedette init [option ...] HOST[@ZONE] HOST[@ZONE] --witness HOST[@ZONE]\nvedette init --add [--witness] HOST[@ZONE] ...\n" +
 			"vedette init --replace OLD-HOST [NEW-HOST[@ZONE]]\nvedette init --remove HOST\nvedette init --renew\nvedette init --update [--drop-save-points] [--dry-run]\n" +
@@ -50,12 +52,13 @@ func initCommand(std Streams) *cli.Command {
 
 // creationFlags returns the flags that apply only to a new deployment.
 func creationFlags() []cli.Flag {
+	s := bundle.DefaultSpec()
 	return []cli.Flag{
-		&cli.StringFlag{Name: "name", Value: "mymaster", Usage: "master `NAME`"},
-		&cli.IntFlag{Name: "port", Value: 6379, Usage: "`PORT` of the data servers"},
-		&cli.IntFlag{Name: "sentinel-port", Value: 26379, Usage: "`PORT` of the sentinels"},
-		&cli.IntFlag{Name: "proxy-port", Value: 6380, Usage: "`PORT` of the proxies"},
-		&cli.IntFlag{Name: "dashboard-port", Value: 8379, Usage: "`PORT` of the dashboards"},
+		&cli.StringFlag{Name: "name", Value: s.Master, Usage: "master `NAME`"},
+		&cli.IntFlag{Name: "port", Value: s.Ports.Server, Usage: "`PORT` of the data servers"},
+		&cli.IntFlag{Name: "sentinel-port", Value: s.Ports.Sentinel, Usage: "`PORT` of the sentinels"},
+		&cli.IntFlag{Name: "proxy-port", Value: s.Ports.Proxy, Usage: "`PORT` of the proxies"},
+		&cli.IntFlag{Name: "dashboard-port", Value: s.Ports.Dashboard, Usage: "`PORT` of the dashboards"},
 		&cli.GenericFlag{Name: "server-setting", Value: new(repeated), Usage: "`LINE` to add to server.conf, such as 'maxmemory 4gb'; may be repeated"},
 		&cli.GenericFlag{Name: "sentinel-setting", Value: new(repeated), Usage: "`LINE` to add to sentinel.conf; may be repeated"},
 	}
@@ -64,7 +67,8 @@ func creationFlags() []cli.Flag {
 const initDescription = `Creates a deployment directory with a CA, secrets and one bundle per host. Each host runs a
 data server and a sentinel, with mutual TLS, ACL users, AOF, no-loss mode, a proxy port and a
 dashboard. The first host is the initial master. One more bundle starts a local proxy on each
-application host. Install the bundles with vedette install.
+application host. It also writes vedette.yaml, from which vedette apply installs and changes the
+deployment over ssh. Without ssh, install the bundles with vedette install.
 
     vedette init 10.0.0.1 10.0.0.2 10.0.0.3
     vedette init db1.example.com@eu-1a db2.example.com@eu-1b db3.example.com@eu-1c
@@ -75,7 +79,7 @@ alone while the other is down, and new writes then have only one copy:
     vedette init 10.0.0.1 10.0.0.2 --witness 10.0.0.3
 
 Keep the directory, and keep it private: it holds the CA key, and later changes need it.
-These first check its passwords against the running deployment:
+These write new bundles, after checking the passwords against the running deployment:
 
     vedette init --add 10.0.0.4
     vedette init --replace 10.0.0.1 10.0.0.5
@@ -130,23 +134,34 @@ func runInit(c *cli.Context, std Streams) error {
 	if modes[0] != "renew" && (c.IsSet("valid-for") || c.IsSet("san")) {
 		return usagef("--valid-for and --san apply only to a new deployment and to --renew")
 	}
-	d, err := bundle.Open(c.String("dir"))
-	if errors.Is(err, bundle.ErrNoDeployment) {
-		return fmt.Errorf("%w; name the directory that vedette init created with --dir", err)
-	} else if err != nil {
+	return editDeployment(c, std, modes[0], hosts)
+}
+
+// editDeployment changes an existing directory, and keeps its vedette.yaml in step.
+func editDeployment(c *cli.Context, std Streams, mode string, hosts []bundle.Host) error {
+	d, unlock, err := lockDeployment(c.String("dir"))
+	if err != nil {
 		return err
 	}
-	switch modes[0] {
+	defer unlock()
+	before := deployfile.FromSpec(&d.Spec)
+	switch mode {
 	case "update":
 		return updateDeployment(c, std, d)
 	case "client":
 		return issueClientCertificate(std, d, c.String("client"))
 	case "backup":
-		return addBackupBundle(c, std, d)
+		err = addBackupBundle(c, std, d)
 	case "rebuild":
-		return rebuildDeployment(c, std, d, hosts)
+		err = rebuildDeployment(c, std, d, hosts)
+	default:
+		err = changeDeployment(c, std, d, mode, hosts)
 	}
-	return changeDeployment(c, std, d, modes[0], hosts)
+	if err != nil || c.Bool("dry-run") {
+		return err
+	}
+	amendDeploymentFile(std, d, before)
+	return apply.RequireBundles(d)
 }
 
 // checkInitFlags refuses the flags of backups and rebuilds where they would have no effect.
@@ -223,11 +238,11 @@ func createDeployment(c *cli.Context, std Streams, hosts []bundle.Host) error {
 	case err != nil:
 		return err
 	case !existing.Spec.SameRequest(&d.Spec):
-		return fmt.Errorf("%s holds a different deployment, of %s. Change it with --add, --replace or --remove, or choose another --dir",
-			d.Path, strings.Join(existing.Spec.HostNames(), ", "))
+		return fmt.Errorf("%s holds a different deployment, of %s. To change it, edit %s and run vedette apply; or choose another --dir",
+			d.Path, strings.Join(existing.Spec.HostNames(), ", "), fileOf(d.Path))
 	case c.IsSet("backup"):
 		printInstallSteps(std, existing, existing.Spec.HostNames())
-		return addBackupBundle(c, std, existing)
+		return editDeployment(c, std, "backup", nil)
 	default:
 		printLinef(std.Out, "%s already holds this deployment: nothing was changed.", d.Path)
 		printInstallSteps(std, existing, existing.Spec.HostNames())
@@ -251,13 +266,23 @@ func createDeployment(c *cli.Context, std Streams, hosts []bundle.Host) error {
 		printLinef(std.Out, "%d sentinels tolerate no more failures than %d.", len(hosts), len(hosts)-1)
 	}
 	printWitnessNote(std, &d.Spec)
+	if err := writeDeploymentFile(fileOf(d.Path), d, deployfile.FromSpec(&d.Spec)); err != nil {
+		printLinef(std.Out, "\nNo file for vedette apply was written: %v", err)
+	} else {
+		printLinef(std.Out, "\nWrote %s. Add application hosts, settings and a backup to it, and install everything over ssh:\n  %s", fileOf(d.Path), applyLine(fileOf(d.Path)))
+		printLinef(std.Out, "\nWithout ssh, use the bundles instead.")
+	}
 	printInstallSteps(std, d, d.Spec.HostNames())
 	printBackupStep(std, d, append(notes, backupIntro)...)
 	_ = printApplicationStep(std, d, applicationIntro) // the next call reports a closed output
+	return printEntryPoints(std, d)
+}
+
+func printEntryPoints(std Streams, d *bundle.Directory) error {
 	return printLines(std.Out, []string{"",
 		"Tools:         export VEDETTE_PROFILE=" + shellquote.Quote(fscheck.Abs(d.File(bundle.ProfileFile))),
 		fmt.Sprintf("Applications:  redis://:PASSWORD@127.0.0.1:%d (see %s)", bundle.ProxyPort, d.File(bundle.ApplicationDir+"/"+bundle.ReadmeFile)),
-		fmt.Sprintf("Dashboard:     https://%s/ (user admin, password in %s)", bundle.Addr(hosts[0].Name, spec.Ports.Dashboard), d.File(string(reference.Dashboard)))})
+		fmt.Sprintf("Dashboard:     https://%s/ (user admin, password in %s)", d.Spec.Addrs(d.Spec.Ports.Dashboard)[0], d.File(string(reference.Dashboard)))})
 }
 
 // saveDeployment saves d if its bundles have valid configurations.

@@ -26,9 +26,13 @@ func backupBundleFlags() []cli.Flag {
 		&cli.StringFlag{Name: "backup", Usage: "write a bundle that backs up to `LOCATION`: s3://bucket/prefix, or a directory of the backup host"},
 		&cli.GenericFlag{Name: "backup-option", Value: new(repeated), Usage: "`OPTION` of vedette backup run, such as '--keep 14d'; may be repeated"},
 		switchFlag("no-encrypt", "do not encrypt the backups, which then hold no password hashes"),
-		&cli.StringFlag{Name: "s3-credentials", DefaultText: "$AWS_ACCESS_KEY_ID and $AWS_SECRET_ACCESS_KEY",
-			Usage: "AWS credentials `FILE` whose default profile has the backup host's keys"},
+		s3CredentialsFlag(),
 	}
+}
+
+func s3CredentialsFlag() cli.Flag {
+	return &cli.StringFlag{Name: "s3-credentials", DefaultText: "$AWS_ACCESS_KEY_ID and $AWS_SECRET_ACCESS_KEY",
+		Usage: "AWS credentials `FILE` whose default profile has the backup host's keys"}
 }
 
 const backupIntro = "Start the backups on one host that is not a data server:"
@@ -86,7 +90,7 @@ func applyBackupFlags(c *cli.Context, d *bundle.Directory) (notes []string, err 
 	var files map[string][]byte
 	if strings.HasPrefix(b.Location, "s3://") {
 		b.Store = storeSettings(c, b.Store)
-		if err := checkStore(c, &b); err != nil {
+		if err := cmp.Or(useStoreSettings(c, b.Store), checkStore(&b)); err != nil {
 			return nil, err
 		}
 		if files, notes, err = s3Files(c, d, &b); err != nil {
@@ -135,12 +139,9 @@ func useStoreSettings(c *cli.Context, settings map[string]string) error {
 
 // checkStore returns an error if the location or the store's options are malformed. It sends no request,
 // because only the backup host needs to reach the store.
-func checkStore(c *cli.Context, b *bundle.BackupSpec) error {
-	if err := useStoreSettings(c, b.Store); err != nil {
-		return err
-	}
-	o := storeOptions(c)
-	o.InstanceMetadata = true                                                                                                  // so that this host needs no credentials
+func checkStore(b *bundle.BackupSpec) error {
+	o := backup.S3Options{Endpoint: b.Store["s3-endpoint"], Region: b.Store["s3-region"], Addressing: b.Store["s3-addressing"], SSE: b.Store["s3-sse"],
+		KMSKeyID: b.Store["s3-sse-kms-key-id"], InstanceMetadata: true} // so that this host needs no credentials
 	if _, err := backup.Open(b.Location, backup.Options{S3: o}); err != nil && !strings.Contains(err.Error(), "AWS profile") { // nor a usable profile
 		return err
 	}

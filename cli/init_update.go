@@ -8,9 +8,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/vedette-ha/vedette/cli/internal/update"
-	"github.com/vedette-ha/vedette/internal/admin"
 	"github.com/vedette-ha/vedette/internal/reference/bundle"
-	"github.com/vedette-ha/vedette/server"
 )
 
 // updateDeployment implements vedette init --update. The directory comes first, so that no process has a
@@ -39,7 +37,7 @@ func updateDeployment(c *cli.Context, std Streams, d *bundle.Directory) error {
 		return err
 	}
 	section("Added to "+d.Path+":", "Would add to "+d.Path+":", added)
-	report, err := updateProcesses(c, d)
+	report, err := update.Run(c.Context, d, dryRun)
 	if err != nil {
 		return fmt.Errorf("%w\nNo process was changed. Fix that, and run the command again", err)
 	}
@@ -65,25 +63,4 @@ func updateDeployment(c *cli.Context, std Streams, d *bundle.Directory) error {
 	say("The deployment is up to date.")
 	printBackupStep(std, d, "Update the backup host:")
 	return printApplicationStep(std, d, applicationIntro)
-}
-
-func updateProcesses(c *cli.Context, d *bundle.Directory) (update.Report, error) {
-	b, err := d.Bundle(d.Spec.DataHosts()[0], time.Now())
-	if err != nil {
-		return update.Report{}, err
-	}
-	access, err := b.Access()
-	if err != nil {
-		return update.Report{}, err
-	}
-	live := admin.Open(access)
-	defer live.Close()
-	return update.Run(c.Context, live, update.Options{Spec: &d.Spec, Secrets: d.Secrets, DryRun: c.Bool("dry-run"), ServerDefault: serverDefault})
-}
-
-func serverDefault(name string) string {
-	for _, pair := range server.NewConfig().Get(name) {
-		return pair.Value
-	}
-	return ""
 }

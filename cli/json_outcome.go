@@ -47,17 +47,23 @@ func addJSONOutcome(command *cli.Command, path string, args []string, std Stream
 				err = twin.Action(c)
 			}
 		})
-		o := outcome{Command: path, OK: err == nil, Messages: text.lines(), Result: c.App.Metadata[resultKey]}
-		if status := exitStatus(1); errors.As(err, &status) {
-			o.ExitStatus = int(status)
-		} else if err != nil {
-			o.ExitStatus, o.Error = 1, err.Error()
-		}
+		o := outcomeOf(path, err, text)
+		o.Result = c.App.Metadata[resultKey]
 		if writeErr := writeJSON(std.Out, o); err == nil {
 			return writeErr
 		}
 		return err
 	}
+}
+
+func outcomeOf(command string, err error, text *transcript) outcome {
+	o := outcome{Command: command, OK: err == nil, Messages: text.lines()}
+	if status := exitStatus(1); errors.As(err, &status) {
+		o.ExitStatus = int(status)
+	} else if err != nil {
+		o.ExitStatus, o.Error = 1, err.Error()
+	}
+	return o
 }
 
 // transcript keeps a copy of what it passes on. It is safe for concurrent use.

@@ -13,6 +13,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/vedette-ha/vedette/cli/internal/apply"
 	"github.com/vedette-ha/vedette/cli/internal/rotate"
 	"github.com/vedette-ha/vedette/cli/internal/service"
 	"github.com/vedette-ha/vedette/internal/reference"
@@ -55,10 +56,12 @@ step. Without an argument, it shows the rotation in progress.
     vedette rotate admin --ssh
     vedette rotate admin --finish
 
+vedette apply --rotate runs the same steps, and also installs the application and backup bundles.
 To change the applications' password, use vedette rotate-password.`
 
 func runRotate(c *cli.Context, std Streams) error {
-	o := rotate.Options{Kind: bundle.RotationKind(c.Args().First()), Step: bundle.StepAdd, Wait: c.Duration("wait"), Force: c.Bool("force"), Progress: linePrinter(std)}
+	o := apply.RotateOptions{Step: bundle.StepAdd,
+		Options: rotate.Options{Kind: bundle.RotationKind(c.Args().First()), Wait: c.Duration("wait"), Force: c.Bool("force"), Progress: linePrinter(std)}}
 	switch {
 	case c.NArg() > 1 || !slices.Contains(bundle.RotationKinds(), o.Kind) && (c.NArg() == 1 || c.Bool("finish") || c.Bool("reissue")):
 		return usagef("name what to rotate: admin, internal or ca (see vedette rotate --help)")
@@ -95,7 +98,7 @@ func runRotate(c *cli.Context, std Streams) error {
 	case r == nil && d.Spec.AppliedRevision != reference.Revision():
 		return errors.New("an earlier version wrote this deployment; upgrade it, and run vedette init --update first")
 	}
-	result, err := rotate.Run(c.Context, d, o)
+	lagging, err := apply.Rotate(c.Context, d, o)
 	if refusal, ok := errors.AsType[rotate.LaggingError](err); ok {
 		printPendingInstalls(std, d, refusal.Lagging)
 		if len(refusal.Hosts) == 0 {
@@ -105,23 +108,20 @@ func runRotate(c *cli.Context, std Streams) error {
 	if err != nil {
 		return fmt.Errorf("%w\nThe command can be run again", err)
 	}
-	return printRotationResult(c, std, d, o.Kind, result)
+	return printRotationResult(c, std, d, o.Kind, lagging)
 }
 
-// lockDeployment opens a deployment directory, and keeps other rotations out of it.
+// lockDeployment opens a deployment directory, and keeps other commands from changing it.
 func lockDeployment(path string) (d *bundle.Directory, unlock func(), err error) {
 	lock, err := os.Open(path)
-	if err == nil {
-		if errors.Is(syscall.Flock(int(lock.Fd()), syscall.LOCK_EX|syscall.LOCK_NB), syscall.EWOULDBLOCK) {
-			lock.Close()
-			return nil, nil, fmt.Errorf("another vedette rotate is using %s", path)
-		}
-		if d, err = bundle.Open(path); err == nil {
-			return d, func() { lock.Close() }, nil
-		}
+	if err == nil && errors.Is(syscall.Flock(int(lock.Fd()), syscall.LOCK_EX|syscall.LOCK_NB), syscall.EWOULDBLOCK) {
 		lock.Close()
+		return nil, nil, fmt.Errorf("another vedette rotate, init or apply is using %s", path)
 	}
-	if lock == nil || errors.Is(err, bundle.ErrNoDeployment) {
+	if d, err = bundle.Open(path); err == nil {
+		return d, func() { lock.Close() }, nil
+	}
+	if lock.Close(); errors.Is(err, bundle.ErrNoDeployment) {
 		err = fmt.Errorf("%w; name the directory that vedette init created with --dir", err)
 	}
 	return nil, nil, err
@@ -189,17 +189,23 @@ func printPendingInstalls(std Streams, d *bundle.Directory, l rotate.Lagging) {
 	}
 }
 
-func printRotationResult(c *cli.Context, std Streams, d *bundle.Directory, kind bundle.RotationKind, result rotate.Result) error {
+func printRotationResult(c *cli.Context, std Streams, d *bundle.Directory, kind bundle.RotationKind, l rotate.Lagging) error {
 	direct := d.File(bundle.ApplicationDir + "/tls")
-	if result.Finished {
+	if d.Spec.Rotation == nil {
 		done := "The old passwords are revoked."
 		if kind == bundle.RotateCA {
 			done = "The old CA is no longer trusted. Copy " + direct + " to the applications that connect directly, so that they drop it too."
 		}
 		return printLines(std.Out, []string{done, "Open connections stay open. Back up " + d.Path + " again: earlier copies no longer work."})
 	}
+	if kind == bundle.RotateCA {
+		printLinef(std.Out, "Step %d of 3: the bundles %s.", d.Spec.Rotation.Step,
+			[]string{"trust the old and the new CA", "have certificates from the new CA, and trust both", "trust only the new CA"}[d.Spec.Rotation.Step-bundle.StepAdd])
+	} else {
+		printLinef(std.Out, "All processes accept the old and the new passwords. %s and its bundles have the new ones.", d.Path)
+	}
 	// A proxy or a backup host that is stopped, or not installed yet, needs the bundle too.
-	l, step := result.Lagging, d.Spec.Rotation.Step
+	step := d.Spec.Rotation.Step
 	l.Proxies, l.Backup = kind != bundle.RotateAdmin, kind != bundle.RotateAdmin
 	printPendingInstalls(std, d, l)
 	var manual string

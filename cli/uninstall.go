@@ -3,12 +3,15 @@ package cli
 import (
 	"cmp"
 	"errors"
+	"os"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/vedette-ha/vedette/cli/internal/apply"
+	"github.com/vedette-ha/vedette/cli/internal/deployfile"
 	"github.com/vedette-ha/vedette/cli/internal/install"
 	"github.com/vedette-ha/vedette/cli/internal/service"
 )
@@ -16,12 +19,12 @@ import (
 func uninstallCommand(std Streams) *cli.Command {
 	return &cli.Command{
 		Name:         "uninstall",
-		Usage:        "stop and remove what vedette install has put on this host",
-		UsageText:    "vedette uninstall [option ...]",
+		Usage:        "stop and remove what vedette install has put on this host, or on all hosts",
+		UsageText:    "vedette uninstall [option ...]\nvedette uninstall --all-hosts [--purge] [option ...]",
 		Description:  uninstallDescription,
 		OnUsageError: badUsage,
 		Before:       optionsOnly,
-		Flags: []cli.Flag{
+		Flags: append([]cli.Flag{
 			&cli.StringFlag{Name: "only", Usage: "remove only one `KIND` of bundle: host, proxy or backup"},
 			&cli.StringFlag{Name: "name", Usage: "remove only the proxy or backup with this `NAME`"},
 			&cli.StringFlag{Name: "deployment", Usage: "remove only the bundles of the deployment with this `ID`, from its deployment.json"},
@@ -31,8 +34,17 @@ func uninstallCommand(std Streams) *cli.Command {
 			&cli.BoolFlag{Name: "yes", Aliases: []string{"y"}, DisableDefaultText: true, Usage: "skip the confirmation prompt"},
 			&cli.DurationFlag{Name: "wait", Value: 10 * time.Minute, Usage: "`TIME` to wait for each service to stop"},
 			&cli.StringFlag{Name: "root", Usage: "remove the installation below `DIRECTORY`"},
+			switchFlag("all-hosts", "uninstall the deployment of vedette.yaml from all its hosts, over ssh"),
+		}, deploymentFileFlags()...),
+		Action: func(c *cli.Context) error {
+			switch {
+			case c.Bool("all-hosts"):
+				return uninstallEverywhere(c, std)
+			case c.IsSet("file") || c.String("dir") != os.Getenv("VEDETTE_DEPLOY_DIR"):
+				return usagef("--file and --dir apply only to --all-hosts")
+			}
+			return uninstallHere(c, std)
 		},
-		Action: func(c *cli.Context) error { return uninstallHere(c, std) },
 	}
 }
 
@@ -40,10 +52,32 @@ const uninstallDescription = `It stops the services, and removes their units, ce
 configuration files of the data server and the sentinel stay, so the host's bundle brings it back.
 Backups and the binary always stay. The command can be run again at any time.
 
-The deployment still counts this host as a member, until vedette init --remove.
+The deployment still counts this host as a member, until you remove it from vedette.yaml or run
+vedette init --remove.
 
     sudo vedette uninstall
-    ssh root@app1 vedette uninstall --only proxy --yes`
+    ssh root@app1 vedette uninstall --only proxy --yes
+    vedette uninstall --all-hosts`
+
+func uninstallEverywhere(c *cli.Context, std Streams) error {
+	for _, flag := range []string{"only", "name", "deployment", "keep-config", "root"} {
+		if c.IsSet(flag) {
+			return usagef("--%s cannot be combined with --all-hosts", flag)
+		}
+	}
+	in, err := openDeploymentFile(c, std)
+	if err != nil {
+		return err
+	}
+	defer in.unlock()
+	o := applyOptions(c, std, "Uninstall?")
+	o.File, o.Uninstall, o.Purge = in.file, true, c.Bool("purge")
+	r, err := apply.Run(c.Context, in.dir, o)
+	if setResult(c, r); err == nil && r.Changed && !o.DryRun {
+		printLinef(std.Out, "Uninstalled. The binaries, the backups and %s stay. To install the deployment again: %s", in.dir.Path, in.command)
+	}
+	return err
+}
 
 func uninstallHere(c *cli.Context, std Streams) error {
 	removal, err := planRemoval(c, std)
@@ -52,6 +86,9 @@ func uninstallHere(c *cli.Context, std Streams) error {
 	}
 	if len(removal.Steps) == 0 {
 		printLinef(std.Out, "Nothing to uninstall.")
+		if _, err := os.Stat(deployfile.Name); err == nil {
+			printLinef(std.Out, "For the hosts of %s, add --all-hosts.", deployfile.Name)
+		}
 	} else if err := runRemoval(c, std, removal); err != nil {
 		return err
 	}

@@ -1,6 +1,7 @@
 package sentinel
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -11,6 +12,7 @@ import (
 	"github.com/vedette-ha/vedette/failover"
 	"github.com/vedette-ha/vedette/internal/desired"
 	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/internal/topology"
 	"github.com/vedette-ha/vedette/sentinel/internal/reconcile"
 )
 
@@ -124,11 +126,25 @@ func sentinelDesired(ctx context.Context, c *session, args [][]byte) error {
 		}
 		state, err := c.s.changeDesired(ctx, name, change)
 		if err == nil {
+			_ = c.s.do(ctx, func(lp *loop) { // fails only during shutdown
+				for _, set := range sets {
+					lp.recordChanges(set.Name, requestsOf(&change, set, state, lp.s.opts.Wall(time.Now()))...)
+				}
+			})
 			c.w.Int(int64(state.Revision))
 		}
 		return err
 	}
 	return resp.NewError("ERR syntax error, expected SENTINEL DESIRED <name> GET or CHANGE <json>")
+}
+
+// requestsOf returns the timeline's entries for a change that has taken a set to the state next.
+func requestsOf(change *desired.Change, set reconcile.Set, next *desired.State, now time.Time) (list []topology.Change) {
+	by := fmt.Sprintf("%.64s (user %s)", cmp.Or(change.Operator, "an operator"), change.Admin.Name())
+	for _, item := range desired.Changed(set.State, next).Items() {
+		list = append(list, topology.Request(string(item.Kind), item.Name, by, set.Login.Name(), now))
+	}
+	return list
 }
 
 // groupSets returns the replica set or the shards that name stands for.

@@ -154,6 +154,7 @@ func escapesConfinement(importer, imported string) bool {
 		"github.com/youmark/pkcs8":                         "./internal/tlsconfig",
 		"github.com/zeebo/xxh3":                            "./server/command",
 		"golang.org/x/net/dns/dnsmessage":                  "./integration/...",
+		"go.yaml.in/yaml/v3":                               "./cli/internal/deployfile",
 		"golang.org/x/term":                                "./cli ./cli/internal/shell",
 		"mvdan.cc/sh/...":                                  "./cli/internal/sh",
 		"software.sslmate.com/src/go-pkcs12":               "./internal/reference/bundle",

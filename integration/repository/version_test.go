@@ -20,13 +20,13 @@ func TestFormatsMatchTheRelease(t *testing.T) {
 		constantIn(t, "internal/reference/bundle/spec.go", "witnessFormat"),
 		constantIn(t, "internal/drill/report.go", "Format"),
 	}
-	_, table, _ := strings.Cut(readFile(t, "docs/how-to/upgrade.md"), "\n| Version | Raft level |")
+	_, table, _ := strings.Cut(readFile(t, "docs/reference/versions.md"), "\n| Version | Raft level |")
 	rows := strings.SplitN(table, "\n", 4)
 	if len(rows) < 4 {
-		t.Fatal("docs/how-to/upgrade.md has no table of versions")
+		t.Fatal("docs/reference/versions.md has no table of versions")
 	}
 	if got := strings.Split(strings.TrimPrefix(rows[2], "| "), " | "); len(got) < len(want) || !slices.Equal(got[:len(want)], want) {
-		t.Errorf("the code has the version and formats %q, but the newest row in docs/how-to/upgrade.md is\n%s\nRaise the release number and add a row.", want, rows[2])
+		t.Errorf("the code has the version and formats %q, but the newest row in docs/reference/versions.md is\n%s\nRaise the release number and add a row.", want, rows[2])
 	}
 	if !strings.Contains(readFile(t, "deploy/helm/vedette/Chart.yaml"), "\nversion: "+release+"\n") {
 		t.Errorf("the chart's version is not %s", release)

@@ -41,6 +41,8 @@ type Change struct {
 	Items    []Item            `json:"items,omitempty"`
 	Ignored  []Item            `json:"ignored,omitempty"`
 	Password []byte            `json:"password,omitempty"`
+	// Operator says who asks, as the tool knows it. It is shown, but not verified.
+	Operator string `json:"operator,omitempty"`
 	// Force accepts a setting that evicts data or blocks clients, or replaces a rotation in progress.
 	Force bool `json:"force,omitempty"`
 }

@@ -116,3 +116,14 @@ func DurableValue(name string) string {
 func EndsDurability(name, value string) bool {
 	return DurableValue(name) != "" && !strings.EqualFold(value, DurableValue(name))
 }
+
+// MasterOptionNames returns the options of SENTINEL SET that all sentinels share, except the credentials.
+func MasterOptionNames() []string {
+	return strings.Fields(`quorum down-after-milliseconds failover-timeout parallel-syncs master-reboot-down-after-period
+		crash-down-after-milliseconds fast-detection silent-down-after-milliseconds disk-down-after-milliseconds failover-min-interval
+		empty-master-guard prefer-zones exclude-zones only-zones min-ack-replicas ack-patience-milliseconds
+		no-loss-reads no-loss-prefer no-loss-other-zone no-loss`)
+}
+
+// IsMasterOption reports whether name is one of [MasterOptionNames]. Only no-loss is also a setting of data servers.
+func IsMasterOption(name string) bool { return slices.Contains(MasterOptionNames(), name) }

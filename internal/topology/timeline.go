@@ -2,6 +2,7 @@ package topology
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -21,6 +22,32 @@ type Change struct {
 	Addrs   []string `json:"addrs,omitempty"`
 	Version string   `json:"version,omitempty"` // of a process that has started
 	By      string   `json:"by,omitempty"`      // the client; only for readers who have logged in
+	// Via marks a request that the sentinels carry out as this ACL user. See [Request].
+	Via string `json:"via,omitempty"`
+}
+
+const requestSuffix = "was requested for all servers"
+
+// Request returns the entry for an operator's change of a managed setting or user. The servers see only the
+// sentinels' login, via, so [Timeline.Recent] shows their changes with the request's author instead.
+func Request(kind, name, by, via string, at time.Time) Change {
+	if kind == ChangeUser {
+		name = fmt.Sprintf("user %.64s", name)
+	}
+	return Change{ID: fmt.Sprint("request-", at.UnixNano(), "-", name), At: at, Kind: kind, Text: name + " " + requestSuffix, By: by, Via: via}
+}
+
+// authorOf returns who asked for a server's change: the author of the request that is nearest in time, since
+// clocks differ, or else the server's client.
+func (t Timeline) authorOf(c *Change) string {
+	author, nearest := c.By, sameChangeWithin
+	for i := range t {
+		r := &t[i]
+		if r.Via != "" && c.At.Sub(r.At).Abs() < nearest && strings.HasPrefix(c.Text, strings.TrimSuffix(r.Text, requestSuffix)) && strings.HasSuffix(c.By, "(user "+r.Via+")") {
+			author, nearest = r.By, c.At.Sub(r.At).Abs()
+		}
+	}
+	return author
 }
 
 // Kinds of a [Change]. [Timeline.Recent] tells restarts and new versions from first starts.
@@ -88,13 +115,14 @@ func (t Timeline) Merge(more ...Change) (merged Timeline, changed bool) {
 }
 
 func compareChanges(a, b Change) int {
-	return cmp.Or(a.At.Compare(b.At), cmp.Compare(a.ID, b.ID), cmp.Compare(a.Text, b.Text), slices.Compare(a.Addrs, b.Addrs))
+	return cmp.Or(a.At.Compare(b.At), cmp.Compare(a.ID, b.ID), cmp.Compare(a.Text, b.Text), slices.Compare(a.Addrs, b.Addrs),
+		cmp.Compare(b.Via, a.Via)) // an older sentinel passes a request on without it
 }
 
 // sanitize bounds c and makes it printable. It reports whether c is valid.
 func (c *Change) sanitize() bool {
 	c.At, c.Addrs = c.At.Truncate(time.Millisecond).UTC(), slices.Clone(c.Addrs[:min(len(c.Addrs), maxChangeAddrs)])
-	for _, text := range []*string{&c.ID, &c.Text, &c.Version, &c.By} {
+	for _, text := range []*string{&c.ID, &c.Text, &c.Version, &c.By, &c.Via} {
 		*text = info.Printable(*text)
 	}
 	for i := range c.Addrs {
@@ -120,9 +148,10 @@ func (t Timeline) Recent(since time.Time) []Change {
 			c.describeStart(versions[c.Addrs[0]])
 			versions[c.Addrs[0]] = c.Version
 		}
-		if !c.At.After(since) {
+		if !c.At.After(since) || strings.HasSuffix(c.Text, requestSuffix) {
 			continue
 		}
+		c.By = t.authorOf(&c)
 		i := slices.IndexFunc(list, func(o Change) bool {
 			return o.Text == c.Text && c.At.Sub(o.At) < sameChangeWithin && len(c.Addrs) == 1 && !slices.Contains(o.Addrs, c.Addrs[0])
 		})

@@ -44,3 +44,24 @@ func TestRecentChanges(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+// Only what the sentinels do for a request is credited to its author.
+func TestRequestNamesTheAuthor(t *testing.T) {
+	const sentinel = "10.0.0.2 (user sentinel)"
+	at := time.Unix(1e9, 0)
+	for _, c := range []struct {
+		text, by string
+		after    time.Duration
+		want     string
+	}{
+		{"maxmemory changed", sentinel, time.Second, "alice"}, {"user shop created", sentinel, -time.Second, "bob"},
+		{"maxmemory-policy changed", sentinel, 0, sentinel}, {"maxmemory changed", sentinel, time.Hour, sentinel},
+		{"maxmemory changed", "10.0.0.9 (user admin)", 0, "10.0.0.9 (user admin)"},
+	} {
+		timeline, _ := Timeline{}.Merge(Request(ChangeSetting, "maxmemory", "alice", "sentinel", at), Request(ChangeUser, "shop", "bob", "sentinel", at),
+			Change{ID: "1", At: at.Add(c.after), Kind: ChangeSetting, Text: c.text, By: c.by})
+		if got := timeline.Recent(time.Time{}); len(got) != 1 || got[0].By != c.want {
+			t.Errorf("%+v: %+v", c, got)
+		}
+	}
+}

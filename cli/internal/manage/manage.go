@@ -3,11 +3,16 @@
 package manage
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
+	"os"
+	"os/user"
 	"slices"
+	"strconv"
 	"sync"
 	"time"
 
@@ -76,12 +81,51 @@ func (g *Group) NoLoss(ctx context.Context) bool {
 	return err == nil && state.Text() != ""
 }
 
+// Operator returns who runs this program, as user@host.
+func Operator() string {
+	name := strconv.Itoa(os.Getuid())
+	if u, err := user.Current(); err == nil {
+		name = u.Username
+	}
+	host, _ := os.Hostname()
+	return cmp.Or(os.Getenv("SUDO_USER"), name) + "@" + host
+}
+
+// Options returns the sentinels' options for a replica set, given its summary. It is empty for a Redis Cluster.
+func (g *Group) Options(s desired.Summary) map[string]string {
+	options := map[string]string{}
+	for name, o := range s.MasterOptions {
+		options[name], options["quorum"] = o.Value, strconv.Itoa(g.masters[0].Quorum)
+	}
+	maps.DeleteFunc(options, func(name, _ string) bool { return !desired.IsMasterOption(name) })
+	return options
+}
+
+// SetOptions changes options of SENTINEL SET on all sentinels, for each master of the group.
+func (g *Group) SetOptions(ctx context.Context, options map[string]string) error {
+	if _, err := g.Summary(ctx); err != nil { // a Redis Sentinel would change only itself
+		return err
+	}
+	for i := range g.masters {
+		command := []any{"SENTINEL", "SET", g.masters[i].Name}
+		for _, name := range slices.Sorted(maps.Keys(options)) {
+			command = append(command, name, options[name])
+		}
+		if err := g.d.Propose(ctx, g.masters[i].Source, command...); err != nil && i > 0 {
+			return fmt.Errorf("the shards before %s were changed, but: %w", g.masters[i].Name, err)
+		} else if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // Commit has the sentinels check and record a change. It returns the new revision.
 func (g *Group) Commit(ctx context.Context, c desired.Change) (revision uint64, err error) {
 	if _, err := g.Summary(ctx); err != nil { // an older sentinel would quote the secrets in its error reply
 		return 0, err
 	}
-	c.Admin = g.admin
+	c.Admin, c.Operator = g.admin, Operator()
 	request, err := json.Marshal(c)
 	if err != nil {
 		return 0, err

@@ -233,14 +233,26 @@ func (r *runner) restart(ctx context.Context, p process) error {
 		return err
 	}
 	r.say("Restarting the %v.", p)
-	began := time.Now()
-	// systemctl restart returns only when the server has loaded its data.
-	err = r.deadline(ctx, r.Wait).Run(ctx, fmt.Errorf("timed out after %v (see --wait)", r.Wait), func(ctx context.Context) error {
-		_, err := service.Run(ctx, "sh", "-c", command)
-		return err
+	err = r.restartWith(ctx, p, func(ctx context.Context) error {
+		if _, err := service.Run(ctx, "sh", "-c", command); err != nil {
+			return fmt.Errorf("%s: %w", command, err)
+		}
+		return nil
 	})
 	if err != nil {
-		return fmt.Errorf("%s: %w", command, err)
+		return err
+	}
+	r.j.Current = service.Process{}
+	return r.j.save()
+}
+
+// restartWith calls restart, and waits until p has a new run ID and the deployment is ready again.
+func (r *runner) restartWith(ctx context.Context, p process, restart func(context.Context) error) error {
+	began := time.Now()
+	// systemctl restart returns only when the server has loaded its data.
+	err := r.deadline(ctx, r.Wait).Run(ctx, fmt.Errorf("timed out after %v (see --wait)", r.Wait), restart)
+	if err != nil {
+		return err
 	}
 	var runID string
 	returned := time.Now()
@@ -274,8 +286,7 @@ func (r *runner) restart(ctx context.Context, p process) error {
 		return err
 	}
 	r.say("The %v is back after %.1f s, running %s.", p, time.Since(began).Seconds(), r.s.process(p.Process).version)
-	r.j.Current = service.Process{}
-	return r.j.save()
+	return nil
 }
 
 // failOver hands the master's role to a replica, without loss or not at all.

@@ -3,7 +3,6 @@ package rotate
 import (
 	"cmp"
 	"context"
-	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -19,36 +18,32 @@ import (
 	"github.com/vedette-ha/vedette/internal/info"
 	"github.com/vedette-ha/vedette/internal/reference"
 	"github.com/vedette-ha/vedette/internal/reference/bundle"
-	"github.com/vedette-ha/vedette/internal/reference/ca"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/internal/topology"
 )
 
 // This file asks the running processes what they have received. It changes nothing.
 
-func (r *rotator) servers() []string   { return r.dir.Spec.ServerAddrs() }
-func (r *rotator) sentinels() []string { return r.dir.Spec.Addrs(r.dir.Spec.Ports.Sentinel) }
+func (r *Rotator) servers() []string   { return r.dir.Spec.ServerAddrs() }
+func (r *Rotator) sentinels() []string { return r.dir.Spec.Addrs(r.dir.Spec.Ports.Sentinel) }
 
-func (r *rotator) disconnect() {
+// Close closes the connections.
+func (r *Rotator) Close() {
 	if r.live != nil {
 		r.live.Close()
 	}
 }
 
 // connect logs in with the directory's current credentials. It fails unless every process accepts them.
-func (r *rotator) connect(ctx context.Context) error {
+func (r *Rotator) connect(ctx context.Context) error {
 	spec := &r.dir.Spec
-	b, err := r.dir.Bundle(spec.Hosts[0], time.Now())
+	access, err := r.dir.Access(time.Now())
 	if err != nil {
 		return err
 	}
-	access, err := b.Access()
-	if err != nil {
-		return err
-	}
-	r.disconnect()
+	r.Close()
 	r.live = admin.Open(access)
-	if _, err := r.hostSerials(ctx); err != nil {
+	if _, err := r.HostSerials(ctx); err != nil {
 		return err
 	}
 	p := admin.AfterElection(ctx, r.live.Inspect, (*admin.Snapshot).Electing)
@@ -75,9 +70,9 @@ func (r *rotator) connect(ctx context.Context) error {
 	return err
 }
 
-// hostSerials logs in to every data server and sentinel, and returns the serial number of the oldest bundle
+// HostSerials logs in to every data server and sentinel, and returns the serial number of the oldest bundle
 // that is in effect on each host.
-func (r *rotator) hostSerials(ctx context.Context) (map[string]int, error) {
+func (r *Rotator) HostSerials(ctx context.Context) (map[string]int, error) {
 	serials, access := map[string]int{}, r.live.Access()
 	var failures []string
 	for _, addr := range slices.Concat(r.servers(), r.sentinels()) {
@@ -85,13 +80,8 @@ func (r *rotator) hostSerials(ctx context.Context) (map[string]int, error) {
 		if slices.Contains(r.sentinels(), addr) {
 			o, role, password = access.Sentinel, "sentinel", reference.SentinelAdmin
 		}
-		serial, verify := 0, o.TLS.VerifyConnection
-		o.TLS = o.TLS.Clone()
-		o.TLS.VerifyConnection = func(s tls.ConnectionState) error {
-			serial = ca.BundleSerial(s.PeerCertificates[0])
-			return verify(s)
-		}
-		if err := bundle.Login(ctx, addr, o); bundle.IsWrongPassword(err) {
+		serial, err := bundle.LoadedSerial(ctx, addr, o)
+		if bundle.IsWrongPassword(err) {
 			failures = append(failures, fmt.Sprintf("the %s %s rejects the password in %s", role, addr, r.dir.File(string(password))))
 		} else if err != nil {
 			failures = append(failures, fmt.Sprintf("the %s %s: %s", role, addr, client.Reason(err)))
@@ -114,8 +104,9 @@ type Lagging struct {
 	Reasons         []string // one for each of the above, and for each proxy
 }
 
-func (r *rotator) lagging(ctx context.Context) (l Lagging, err error) {
-	serials, err := r.hostSerials(ctx)
+// Lagging asks the processes which of them lack the current step.
+func (r *Rotator) Lagging(ctx context.Context) (l Lagging, err error) {
+	serials, err := r.HostSerials(ctx)
 	if err != nil {
 		return l, err
 	}
@@ -142,7 +133,7 @@ func (r *rotator) lagging(ctx context.Context) (l Lagging, err error) {
 
 // dashboardRejects detects a host whose earlier version of vedette install has kept the dashboard's
 // password. A dashboard that cannot be reached, as behind a firewall, does not count.
-func (r *rotator) dashboardRejects(ctx context.Context, host string) bool {
+func (r *Rotator) dashboardRejects(ctx context.Context, host string) bool {
 	spec, access := &r.dir.Spec, r.live.Access()
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+bundle.Addr(host, spec.Ports.Dashboard)+"/api/v1/masters/"+spec.Master+"/busiest", nil)
 	if err != nil {
@@ -159,7 +150,7 @@ func (r *rotator) dashboardRejects(ctx context.Context, host string) bool {
 }
 
 // lag says why a proxy or a backup process with a bundle's serial number lacks the current step, or returns "".
-func (r *rotator) lag(serial int) string {
+func (r *Rotator) lag(serial int) string {
 	switch {
 	case serial == 0:
 		return " has an earlier bundle or none, or its version of Vedette does not report it"
@@ -171,7 +162,7 @@ func (r *rotator) lag(serial int) string {
 
 // laggingProxies asks every sentinel, because a proxy may not reach all of them. The sentinels' own proxies
 // have no bundle.
-func (r *rotator) laggingProxies(ctx context.Context) (reasons []string, err error) {
+func (r *Rotator) laggingProxies(ctx context.Context) (reasons []string, err error) {
 	spec, byID, embedded := &r.dir.Spec, map[string]string{}, map[string]bool{}
 	present := map[string]bool{} // by address
 	for _, addr := range r.sentinels() {
@@ -208,7 +199,7 @@ func (r *rotator) laggingProxies(ctx context.Context) (reasons []string, err err
 }
 
 // laggingBackup checks the latest report of `vedette backup run`, however old it is.
-func (r *rotator) laggingBackup(ctx context.Context) (reasons []string, err error) {
+func (r *Rotator) laggingBackup(ctx context.Context) (reasons []string, err error) {
 	var all *topology.Backups
 	for _, addr := range r.sentinels() {
 		v, err := r.askSentinel(ctx, addr, "SENTINEL", "BACKUP", r.dir.Spec.Master, "GET")
@@ -234,7 +225,7 @@ func (r *rotator) laggingBackup(ctx context.Context) (reasons []string, err erro
 }
 
 // askSentinel allows for a slow disk. Its errors do not quote the arguments.
-func (r *rotator) askSentinel(ctx context.Context, addr string, args ...any) (resp.Value, error) {
+func (r *Rotator) askSentinel(ctx context.Context, addr string, args ...any) (resp.Value, error) {
 	ctx, cancel := context.WithTimeout(ctx, admin.ElectionTimeout+r.live.Access().Timeout)
 	defer cancel()
 	v, err := r.live.Sentinel(ctx, addr, args...)

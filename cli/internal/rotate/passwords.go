@@ -17,13 +17,13 @@ import (
 // log, which a failover does not affect. The sentinels' users are not replicated, so each is told.
 
 // rotated returns those of users whose password the rotation replaces.
-func (r *rotator) rotated(users []reference.User) []reference.User {
+func (r *Rotator) rotated(users []reference.User) []reference.User {
 	return slices.DeleteFunc(users, func(u reference.User) bool { return !slices.Contains(r.Kind.Secrets(), u.Password) })
 }
 
 // serverUsers returns the data servers' users to rotate. The sentinels rotate one user at a time, so the one
 // at which an earlier run was interrupted comes first.
-func (r *rotator) serverUsers(ctx context.Context) (users []reference.User, s desired.Summary, err error) {
+func (r *Rotator) serverUsers(ctx context.Context) (users []reference.User, s desired.Summary, err error) {
 	if users = r.rotated(reference.ServerUsers()); len(users) == 0 {
 		return nil, s, nil
 	}
@@ -42,7 +42,7 @@ func (r *rotator) serverUsers(ctx context.Context) (users []reference.User, s de
 
 // unmanagedItems returns what the sentinels will manage only because of the rotation. It is released
 // afterward, since vedette init --update leaves managed users alone.
-func (r *rotator) unmanagedItems(ctx context.Context) (items []desired.Item, err error) {
+func (r *Rotator) unmanagedItems(ctx context.Context) (items []desired.Item, err error) {
 	users, s, err := r.serverUsers(ctx)
 	for _, u := range users {
 		if !slices.Contains(s.Users, u.Name) {
@@ -75,7 +75,7 @@ func requireSaved(_ string, progress []desired.Progress) error {
 }
 
 // addPasswords makes every process accept the new passwords too.
-func (r *rotator) addPasswords(ctx context.Context, secrets reference.Secrets) error {
+func (r *Rotator) addPasswords(ctx context.Context, secrets reference.Secrets) error {
 	users, _, err := r.serverUsers(ctx)
 	if err != nil {
 		return err
@@ -94,7 +94,7 @@ func (r *rotator) addPasswords(ctx context.Context, secrets reference.Secrets) e
 }
 
 // setSentinelPasswords applies rules to the sentinels' users, and then adds their new passwords.
-func (r *rotator) setSentinelPasswords(ctx context.Context, secrets reference.Secrets, rules ...any) error {
+func (r *Rotator) setSentinelPasswords(ctx context.Context, secrets reference.Secrets, rules ...any) error {
 	var commands [][]any
 	for _, u := range r.rotated(reference.SentinelUsers()) {
 		commands = append(commands, slices.Concat([]any{"ACL", "SETUSER", u.Name}, rules, []any{"#" + desired.Hash(secrets[u.Password])}))
@@ -102,7 +102,7 @@ func (r *rotator) setSentinelPasswords(ctx context.Context, secrets reference.Se
 	return r.tellSentinels(ctx, append(commands, []any{"SENTINEL", "FLUSHCONFIG"})...)
 }
 
-func (r *rotator) tellSentinels(ctx context.Context, commands ...[]any) error {
+func (r *Rotator) tellSentinels(ctx context.Context, commands ...[]any) error {
 	for _, addr := range r.sentinels() {
 		for _, command := range commands {
 			if _, err := r.askSentinel(ctx, addr, command...); err != nil {
@@ -115,7 +115,7 @@ func (r *rotator) tellSentinels(ctx context.Context, commands ...[]any) error {
 
 // switchSentinels gives the sentinels the secrets with which they authenticate to each other. They accept the
 // previous cluster secret until all members have the new one.
-func (r *rotator) switchSentinels(ctx context.Context, secrets reference.Secrets) error {
+func (r *Rotator) switchSentinels(ctx context.Context, secrets reference.Secrets) error {
 	if secrets[reference.ClusterSecret] == "" {
 		return nil
 	}
@@ -126,7 +126,7 @@ func (r *rotator) switchSentinels(ctx context.Context, secrets reference.Secrets
 const secretTimeout = time.Minute
 
 // revokePasswords leaves each rotated user only its new password.
-func (r *rotator) revokePasswords(ctx context.Context, secrets reference.Secrets) error {
+func (r *Rotator) revokePasswords(ctx context.Context, secrets reference.Secrets) error {
 	if secrets[reference.ClusterSecret] != "" {
 		err := service.Await(ctx, "the sentinels to drop the old cluster secret", secretTimeout, r.Progress, func() (bool, error) {
 			for _, addr := range r.sentinels() {

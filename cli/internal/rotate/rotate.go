@@ -1,6 +1,6 @@
-// Package rotate implements vedette rotate. It replaces the passwords or the CA of a deployment from
-// vedette init in three steps: add the new value, switch to it, revoke the old one. The deployment directory
-// records the step. Each step can be repeated, and begins only when every process has the previous one.
+// Package rotate has the steps that replace the passwords or the CA of a deployment: add the new value, switch
+// to it, revoke the old one. Package plan orders them, and the deployment directory records the last one. Each
+// can be repeated, and first verifies that every process has the previous one.
 package rotate
 
 import (
@@ -13,26 +13,17 @@ import (
 	"github.com/vedette-ha/vedette/cli/internal/manage"
 	"github.com/vedette-ha/vedette/cli/internal/service"
 	"github.com/vedette-ha/vedette/internal/admin"
+	"github.com/vedette-ha/vedette/internal/reference"
 	"github.com/vedette-ha/vedette/internal/reference/bundle"
 )
 
-// Options configure [Run].
+// Options configure [Open].
 type Options struct {
 	Kind bundle.RotationKind
-	// Step is the step to reach. An earlier one than the rotation has reached repeats the current one.
-	Step bundle.RotationStep
-	// Install, if set, installs a host's bundle.
-	Install func(ctx context.Context, host string) error
-	Wait    time.Duration // limit for processes to load what has been installed
+	Wait time.Duration // limit for processes to load what has been installed
 	// Force continues without the proxies, the backup host and the processes that are not in the directory.
 	Force    bool
 	Progress func(line string)
-}
-
-// Result says what is left to do.
-type Result struct {
-	Finished bool
-	Lagging  Lagging // what has yet to receive the current step
 }
 
 // LaggingError is the refusal to begin a step before the previous one has arrived everywhere.
@@ -42,7 +33,8 @@ func (e LaggingError) Error() string {
 	return "not everything has received the previous step:\n  " + strings.Join(e.Reasons, "\n  ")
 }
 
-type rotator struct {
+// Rotator runs the steps of one rotation.
+type Rotator struct {
 	Options
 	dir *bundle.Directory
 
@@ -51,132 +43,88 @@ type rotator struct {
 	group *manage.Group
 }
 
-// Run brings a rotation to o.Step. Unless that is [bundle.StepAdd], the directory has a rotation of o.Kind
-// that has completed the step before.
-func Run(ctx context.Context, d *bundle.Directory, o Options) (Result, error) {
-	r := &rotator{Options: o, dir: d}
-	defer r.disconnect()
+// Open fails unless every host is in service.
+func Open(ctx context.Context, d *bundle.Directory, o Options) (*Rotator, error) {
+	r := &Rotator{Options: o, dir: d}
 	if err := r.connect(ctx); err != nil {
-		return Result{}, err
+		r.Close()
+		return nil, err
 	}
-	if d.Spec.Rotation == nil {
-		unmanaged, err := r.unmanagedItems(ctx)
-		if err == nil {
-			err = d.BeginRotation(o.Kind, unmanaged, time.Now())
-		}
-		if err != nil {
-			return Result{}, err
-		}
-	}
-	if o.Kind == bundle.RotateCA {
-		return r.replaceCA(ctx)
-	}
-	return r.replacePasswords(ctx)
+	return r, nil
 }
 
-func (r *rotator) step() bundle.RotationStep { return r.dir.Spec.Rotation.Step }
+// Begin generates the new values.
+func (r *Rotator) Begin(ctx context.Context) error {
+	unmanaged, err := r.unmanagedItems(ctx)
+	if err == nil {
+		err = r.dir.BeginRotation(r.Kind, unmanaged, time.Now())
+	}
+	if err != nil {
+		return err
+	}
+	return r.dir.Save(time.Now(), false)
+}
 
-// save writes the bundles. Every run does, because an interrupted one may not have written all.
-func (r *rotator) save() error { return r.dir.Save(time.Now(), false) }
+// ReissueClients gives direct clients certificates from the new CA.
+func (r *Rotator) ReissueClients(ctx context.Context) error {
+	if err := r.awaitDelivery(ctx); err != nil {
+		return err
+	}
+	return r.dir.ReissueClients(time.Now())
+}
 
-// advance records the next step, if every process accepts the credentials that the directory then has.
-func (r *rotator) advance(ctx context.Context) error {
-	if err := r.dir.AdvanceRotation(); err != nil {
+// Advance records the next step, if every process accepts the credentials that the directory then has.
+func (r *Rotator) Advance(ctx context.Context) error {
+	secrets, err := r.dir.NewSecrets()
+	if err == nil && r.Kind == bundle.RotateCA {
+		err = r.awaitDelivery(ctx)
+	} else if err == nil {
+		err = r.addPasswords(ctx, secrets)
+	}
+	if err == nil {
+		err = r.dir.AdvanceRotation()
+	}
+	if err != nil {
 		return err
 	}
 	if err := r.connect(ctx); err != nil {
 		return fmt.Errorf("with the credentials of the next step, %w", err)
 	}
-	return r.save()
+	if err := r.dir.Save(time.Now(), false); err != nil {
+		return err
+	}
+	return r.switchSentinels(ctx, secrets)
 }
 
-func (r *rotator) replaceCA(ctx context.Context) (Result, error) {
-	if err := r.save(); err != nil {
-		return Result{}, err
-	}
-	advances := r.Step > r.step()
-	if advances {
-		if err := r.awaitDelivery(ctx); err != nil {
-			return Result{}, err
-		}
-		if err := r.advance(ctx); err != nil {
-			return Result{}, err
-		}
-	}
-	r.Progress(map[bundle.RotationStep]string{
-		bundle.StepAdd:    "Step 1 of 3: the bundles trust the old and the new CA.",
-		bundle.StepSwitch: "Step 2 of 3: the bundles have certificates from the new CA, and trust both.",
-		bundle.StepRevoke: "Step 3 of 3: the bundles trust only the new CA.",
-	}[r.step()])
-	result, err := r.deliver(ctx)
-	if err != nil || r.Step != bundle.StepRevoke || advances && r.blocks(result.Lagging) {
-		return result, err
-	}
-	if err := r.awaitDelivery(ctx); err != nil {
-		return Result{}, err
-	}
-	return Result{Finished: true}, r.dir.EndRotation(time.Now())
-}
-
-func (r *rotator) replacePasswords(ctx context.Context) (Result, error) {
+// End revokes the old passwords, or verifies that nothing trusts the old CA.
+func (r *Rotator) End(ctx context.Context) error {
 	secrets, err := r.dir.NewSecrets()
-	if err != nil {
-		return Result{}, err
+	if err == nil {
+		err = r.awaitDelivery(ctx)
 	}
-	// Also before the revocation: a host may have been replaced meanwhile.
-	if err := r.addPasswords(ctx, secrets); err != nil {
-		return Result{}, err
-	}
-	if r.step() == bundle.StepAdd {
-		err = r.advance(ctx)
-	} else {
-		err = r.save()
+	// The first two again, because a host may have been replaced, or Advance interrupted.
+	for _, step := range []func(context.Context, reference.Secrets) error{r.addPasswords, r.switchSentinels, r.revokePasswords} {
+		if err == nil && r.Kind != bundle.RotateCA {
+			err = step(ctx, secrets)
+		}
 	}
 	if err == nil {
-		err = r.switchSentinels(ctx, secrets)
+		err = r.dir.Save(time.Now(), false) // an interrupted Advance may not have written the new CA's key
 	}
 	if err != nil {
-		return Result{}, err
+		return err
 	}
-	if r.Step != bundle.StepRevoke {
-		r.Progress("All processes accept the old and the new passwords. " + r.dir.Path + " and its bundles have the new ones.")
-		return r.deliver(ctx)
-	}
-	if _, err := r.deliver(ctx); err != nil {
-		return Result{}, err
-	}
-	if err := r.awaitDelivery(ctx); err != nil {
-		return Result{}, err
-	}
-	if err := r.revokePasswords(ctx, secrets); err != nil {
-		return Result{}, err
-	}
-	return Result{Finished: true}, r.dir.EndRotation(time.Now())
+	return r.dir.EndRotation(time.Now())
 }
 
-// deliver installs the bundles of the hosts that lack the current step, if it can.
-func (r *rotator) deliver(ctx context.Context) (Result, error) {
-	l, err := r.lagging(ctx)
-	if err != nil || r.Install == nil || len(l.Hosts) == 0 {
-		return Result{Lagging: l}, err
-	}
-	for _, host := range l.Hosts {
-		r.Progress("Installing the bundle of " + host + ".")
-		if err := r.Install(ctx, host); err != nil {
-			return Result{}, fmt.Errorf("install the bundle of %s: %w", host, err)
-		}
-	}
-	l, err = r.lagging(ctx)
-	return Result{Lagging: l}, err
-}
-
-func (r *rotator) blocks(l Lagging) bool { return len(l.Hosts) > 0 || len(l.Reasons) > 0 && !r.Force }
+// Blocks reports whether l keeps the next step from beginning.
+func (r *Rotator) Blocks(l Lagging) bool { return len(l.Hosts) > 0 || len(l.Reasons) > 0 && !r.Force }
 
 // awaitDelivery returns a [LaggingError] unless everything receives the current step in time.
-func (r *rotator) awaitDelivery(ctx context.Context) error {
+func (r *Rotator) awaitDelivery(ctx context.Context) error {
 	var l Lagging
 	err := service.Await(ctx, "the installed bundles to take effect", r.Wait, r.Progress, func() (done bool, err error) {
-		if l, err = r.lagging(ctx); err != nil || !r.blocks(l) {
+		if l, err = r.Lagging(ctx); err != nil || !r.Blocks(l) {
 			return true, err
 		}
 		return false, LaggingError{l}

@@ -16,12 +16,13 @@ import (
 	"github.com/vedette-ha/vedette/internal/reference"
 	"github.com/vedette-ha/vedette/internal/reference/bundle"
 	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/server/config"
 )
 
 // discover returns the processes of the directory's hosts, and any others that the sentinels know. It also
 // reads what the operator has the sentinels manage, without which nothing may change.
 func (u *updater) discover(ctx context.Context) (list []Process, err error) {
-	spec := u.Spec
+	spec := u.spec
 	p := admin.AfterElection(ctx, u.d.Inspect, (*admin.Snapshot).Electing)
 	m := p.Master(spec.Master)
 	if m == nil {
@@ -52,7 +53,7 @@ func (u *updater) discover(ctx context.Context) (list []Process, err error) {
 }
 
 func (u *updater) summary(ctx context.Context, sentinel string) (s desired.Summary, err error) {
-	v, err := u.send(ctx, Process{sentinel, true}, "SENTINEL", "DESIRED", u.Spec.Master, "GET")
+	v, err := u.send(ctx, Process{sentinel, true}, "SENTINEL", "DESIRED", u.spec.Master, "GET")
 	if err != nil {
 		return s, err
 	}
@@ -106,7 +107,7 @@ func (u *updater) read(ctx context.Context, p Process) (state, error) {
 			return s, err
 		}
 		if value, known := v.Lookup(setting.Name); known {
-			s.options[setting.Name] = desired.Option{Value: value.Text(), Default: u.ServerDefault(setting.Name)}
+			s.options[setting.Name] = desired.Option{Value: value.Text(), Default: config.New().Get(setting.Name)[0].Value}
 		}
 	}
 	return s, nil

@@ -4,21 +4,12 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/vedette-ha/vedette/internal/admin"
 	"github.com/vedette-ha/vedette/internal/client"
-	"github.com/vedette-ha/vedette/internal/reference"
 	"github.com/vedette-ha/vedette/internal/reference/bundle"
 )
-
-// Options configure [Run].
-type Options struct {
-	Spec    *bundle.Spec // the processes go from its AppliedRevision to its Revision
-	Secrets reference.Secrets
-	DryRun  bool
-	// ServerDefault returns the default of a data server's setting, as CONFIG GET shows it.
-	ServerDefault func(name string) string
-}
 
 // Report is the result of [Run].
 type Report struct {
@@ -29,16 +20,21 @@ type Report struct {
 }
 
 type updater struct {
-	Options
+	spec  *bundle.Spec // the processes go from its AppliedRevision to its Revision
 	d     *admin.Deployment
 	merge merge
 }
 
 // Run updates every process that responds, and makes it save its configuration. It can be repeated. An
 // error means that nothing was changed.
-func Run(ctx context.Context, d *admin.Deployment, o Options) (r Report, err error) {
-	s := o.Spec
-	u := &updater{Options: o, d: d, merge: merge{from: s.Reference(s.AppliedRevision, o.Secrets), to: s.Reference(s.Revision, o.Secrets)}}
+func Run(ctx context.Context, dir *bundle.Directory, dryRun bool) (r Report, err error) {
+	access, err := dir.Access(time.Now())
+	if err != nil {
+		return r, err
+	}
+	s := &dir.Spec
+	u := &updater{spec: s, d: admin.Open(access), merge: merge{from: s.Reference(s.AppliedRevision, dir.Secrets), to: s.Reference(s.Revision, dir.Secrets)}}
+	defer u.d.Close()
 	if r.Processes, err = u.discover(ctx); err != nil {
 		return r, err
 	}
@@ -47,7 +43,7 @@ func Run(ctx context.Context, d *admin.Deployment, o Options) (r Report, err err
 	r.SavesBesideAOF = slices.ContainsFunc(states, func(s state) bool {
 		return s.options["appendonly"].Value == "yes" && s.options["save"].Value == s.options["save"].Default
 	})
-	if o.DryRun || s.AppliedRevision == s.Revision {
+	if dryRun || s.AppliedRevision == s.Revision {
 		return r, nil
 	}
 	for i := range r.Steps {

@@ -99,14 +99,14 @@ func addAndRemoveHost(t *testing.T, f *hosts.Fleet) {
 	f.Fails("vedette init --add 10.0.0.4", "vedette-deploy/secrets/server-replication.password", "vedette-deploy/secrets/server-sentinel.password", "Nothing was changed")
 	f.Run(`test ! -e vedette-deploy/bundles/10.0.0.4.tar; for user in replication sentinel; do cp $user.password vedette-deploy/secrets/server-$user.password; done`)
 
-	f.Run(harness.CodeOf(t, "how-to/hosts.md", "Adding a host", "")...)
+	f.Run(harness.CodeOf(t, "how-to/by-hand.md", "Adding a host", "")...)
 	f.Run("vedette cli -e -h 10.0.0.4 -p 6379 --user reporter -a secret ping",
 		"ssh 10.0.0.1 vedette cli -e -h 10.0.0.4 -p 6379 role", // a profile that does not list the new host
 		"vedette cli -h 10.0.0.4 -p 26379 sentinel master mymaster | grep -x 6000")
 	f.AwaitHealthy()
 	f.Run("vedette failover --yes --to 10.0.0.4:6379")
 	f.Fails("vedette init --remove 10.0.0.4", "still running")
-	if out := f.Run(harness.CodeOf(t, "how-to/hosts.md", "Removing a host", "")...); !strings.Contains(out, "nothing lost") {
+	if out := f.Run(harness.CodeOf(t, "how-to/by-hand.md", "Removing a host", "")...); !strings.Contains(out, "nothing lost") {
 		t.Error("the master was removed without a planned failover")
 	}
 	f.Run("vedette init --remove 10.0.0.4")
@@ -122,7 +122,7 @@ func crashEverything(_ *testing.T, f *hosts.Fleet) {
 func replaceMaster(t *testing.T, f *hosts.Fleet) {
 	f.Destroy("10.0.0.1")
 	f.Add("10.0.0.5")
-	f.Run(harness.CodeOf(t, "how-to/hosts.md", "Replacing a host", "")...)
+	f.Run(harness.CodeOf(t, "how-to/by-hand.md", "Replacing a host", "")...)
 }
 
 // The initial master's original bundle, installed on an erased host, yields a replica.
@@ -139,7 +139,7 @@ func reinstallMaster(t *testing.T, f *hosts.Fleet) {
 
 func renewCertificates(t *testing.T, f *hosts.Fleet) {
 	f.Run("cp -a vedette-deploy old", "echo stale > vedette-deploy/secrets/dashboard-admin.password")
-	f.Run(harness.CodeOf(t, "how-to/hosts.md", "Renewing certificates", "")...)
+	f.Run(harness.CodeOf(t, "how-to/by-hand.md", "Renewing certificates", "")...)
 	f.Run(`! cmp old/application/tls/client.crt vedette-deploy/application/tls/client.crt || exit 1
 		cmp old/secrets/dashboard-admin.password hosts/10.0.0.2/etc/vedette/secrets/dashboard-admin.password
 		vedette cli --profile old/application/profile -e -h 10.0.0.2 -p 6380 ping`)
@@ -155,10 +155,10 @@ func renewCertificates(t *testing.T, f *hosts.Fleet) {
 
 func upgradeAndRollBack(t *testing.T, f *hosts.Fleet) {
 	f.Run("cp bin/vedette vedette")
-	f.Run(harness.CodeOf(t, "how-to/upgrade.md", "Upgrade", "")...)
+	f.Run(harness.CodeOf(t, "how-to/by-hand.md", "Upgrade", "")...)
 	f.CheckStarts(2)
 	f.CheckRunningBinaries()
-	f.Run(harness.CodeOf(t, "how-to/upgrade.md", "Rollback", "")...)
+	f.Run(harness.CodeOf(t, "how-to/by-hand.md", "Rollback", "")...)
 	f.CheckStarts(3)
 	f.CheckRunningBinaries()
 }

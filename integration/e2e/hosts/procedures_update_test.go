@@ -34,7 +34,7 @@ func TestUpdateDeployment(t *testing.T) {
 	f.Fails("vedette init --update", "bundles/application.tar", "data server "+down+":6379: connection refused", "failover-timeout 50000", "incomplete")
 	f.Run("ssh " + down + " systemctl start vedette-sentinel vedette-server")
 	f.Eventually(func() error {
-		if out, err := f.Try(harness.CodeOf(t, "how-to/upgrade.md", "Updating the configuration", "")[0]); err != nil {
+		if out, err := f.Try(harness.CodeOf(t, "how-to/by-hand.md", "Updating the configuration", "")[0]); err != nil {
 			return fmt.Errorf("%w: %s", err, out)
 		}
 		return nil

@@ -123,7 +123,7 @@ func addBackupHost(f *hosts.Fleet) {
 func rotateAdminUndisturbed(t *testing.T, f *hosts.Fleet) {
 	f.Run("cp -a vedette-deploy old")
 	undisturbed(t, f, func() {
-		checkNoSecrets(t, f, f.Run(harness.CodeOf(t, "how-to/rotation.md", "The administrator's passwords", "")...))
+		checkNoSecrets(t, f, f.Run(harness.CodeOf(t, "how-to/by-hand.md", "The administrator's passwords", "")...))
 	})
 	checkRevoked(f, "server", "6379", "admin")
 	checkRevoked(f, "sentinel", "26379", "admin")
@@ -159,7 +159,7 @@ func rotateInternalSecrets(t *testing.T, f *hosts.Fleet) {
 		f.Fails("vedette rotate internal --finish --wait 1s", "the proxy ", "the process that backs up", "--force")
 		f.Run(hosts.InstallBackup)
 		f.Fails("vedette rotate internal --finish --wait 1s", "the proxy ")
-		out += f.Run(harness.CodeOf(t, "how-to/rotation.md", "Internal secrets", "")...)
+		out += f.Run(harness.CodeOf(t, "how-to/by-hand.md", "Internal secrets", "")...)
 		f.Run("cp -a vedette-deploy second")
 		out += f.Run(killedRepeatedly("internal"), hosts.InstallApplication, hosts.InstallBackup, killedRepeatedly("internal --finish"))
 		checkNoSecrets(t, f, out)
@@ -194,7 +194,7 @@ func replaceCA(t *testing.T, f *hosts.Fleet) {
 		f.Run("vedette rotate ca")
 		f.Fails("vedette rotate ca --finish", "first run: vedette rotate ca --reissue")
 		f.Fails("vedette rotate ca --reissue --wait 1s", "the host 10.0.0.1", "the proxy ", "the process that backs up")
-		steps := harness.CodeOf(t, "how-to/rotation.md", "The CA", "")
+		steps := harness.CodeOf(t, "how-to/by-hand.md", "The CA", "")
 		f.Run(steps[0], oldApplication, "cp -a vedette-deploy step1")
 		f.Run(steps[1], "vedette cli --profile step1/application/profile -e -h 10.0.0.2 -p 6380 ping", "cp -a vedette-deploy step2")
 		checkNoSecrets(t, f, f.Run(steps[2]))

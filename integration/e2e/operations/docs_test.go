@@ -168,7 +168,7 @@ func TestOperationsPages(t *testing.T) {
 		}
 		return nil
 	})
-	upgrade := harness.CodeOf(t, "how-to/upgrade.md", "Upgrade by hand", "")
+	upgrade := harness.CodeOf(t, "how-to/by-hand.md", "Upgrade by hand", "")
 	for i, hosts := range [][]*fakeHost{set, replicas, master} {
 		for _, m := range hosts {
 			m.run(upgrade[i])

@@ -18,7 +18,7 @@ import (
 const firstRelease, withoutClusters, withModules = "c5c481f", "c651a33", "4ab1eea"
 
 // A replica set running the first release gets a rolling upgrade and rollback under write load,
-// following docs/how-to/upgrade.md. Mixed-version sentinels complete failovers together. No-loss mode is
+// following docs/how-to/by-hand.md. Mixed-version sentinels complete failovers together. No-loss mode is
 // rejected until every process supports it.
 func TestLongUpgradeFromFirstRelease(t *testing.T) {
 	harness.NeedLong(t)
@@ -210,7 +210,7 @@ type upgrade struct {
 	writer *workload.KeyWriter
 }
 
-// swapSentinel restarts a sentinel with bin and waits for SENTINEL CKQUORUM, as docs/how-to/upgrade.md
+// swapSentinel restarts a sentinel with bin and waits for SENTINEL CKQUORUM, as docs/how-to/by-hand.md
 // advises.
 func (u *upgrade) swapSentinel(p *harness.Process, bin string) {
 	u.T.Helper()

@@ -62,8 +62,8 @@ func (b *BackupSpec) Arguments() []string {
 	return slices.Concat([]string{b.Location}, store, b.Options)
 }
 
-// validate accepts nil.
-func (b *BackupSpec) validate() error {
+// Validate returns an error unless a unit can hold the location and the options. It accepts nil.
+func (b *BackupSpec) Validate() error {
 	if b == nil {
 		return nil
 	}
@@ -98,7 +98,7 @@ func (s *Spec) HasBackupUser() bool {
 // delete one. An encrypted backup gets a key unless the directory has one: a key is never replaced or
 // deleted, because stored backups need it.
 func (d *Directory) SetBackup(b BackupSpec, files map[string][]byte) error {
-	if err := b.validate(); err != nil {
+	if err := b.Validate(); err != nil {
 		return err
 	}
 	d.Spec.Backup = &b
@@ -163,7 +163,7 @@ func ParseBackupManifest(text []byte) (m BackupManifest, err error) {
 	if err := json.Unmarshal(text, &m); err != nil {
 		return m, err
 	}
-	return m, m.Backup.validate()
+	return m, m.Backup.Validate()
 }
 
 // Backup is the content of the backup bundle. It can read the deployment's data, but not its backups.

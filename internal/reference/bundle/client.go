@@ -1,6 +1,7 @@
 package bundle
 
 import (
+	"cmp"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -39,7 +40,7 @@ func (d *Directory) IssueClient(user string, now time.Time) (dir string, err err
 }
 
 func (d *Directory) clientFiles(user string, now time.Time) (map[string][]byte, error) {
-	cert, key, err := d.ca.Issue(user, nil, now, d.Spec.validFor())
+	cert, key, err := cmp.Or(d.clientCA, d.ca).Issue(user, nil, now, d.Spec.validFor())
 	if err != nil {
 		return nil, err
 	}

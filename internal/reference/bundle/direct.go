@@ -47,7 +47,7 @@ func (d *Directory) directFiles(now time.Time, renew bool) (files map[string][]b
 	cert, _ := os.ReadFile(d.File(ApplicationDir + "/" + clientCertFile))
 	key, _ := os.ReadFile(d.File(ApplicationDir + "/" + clientKeyFile))
 	if renew {
-		if cert, key, err = d.issue("application", nil, now); err != nil {
+		if cert, key, err = d.issueDirect("application", now); err != nil {
 			return nil, err
 		}
 		files[clientCertFile], files[clientKeyFile] = cert, key

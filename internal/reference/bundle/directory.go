@@ -1,6 +1,7 @@
 package bundle
 
 import (
+	"bytes"
 	"crypto/rand"
 	"crypto/x509"
 	"encoding/hex"
@@ -15,6 +16,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/acl/passwords"
+	"github.com/vedette-ha/vedette/internal/admin"
 	"github.com/vedette-ha/vedette/internal/platform/atomicfile"
 	"github.com/vedette-ha/vedette/internal/reference"
 	"github.com/vedette-ha/vedette/internal/reference/ca"
@@ -35,9 +37,10 @@ type Directory struct {
 	Spec    Spec
 	Secrets reference.Secrets
 
-	ca      *ca.Authority
-	otherCA *x509.Certificate // also trusted, while one of the two replaces the other
-	caKey   []byte            // set until a new directory has been saved
+	ca       *ca.Authority
+	otherCA  *x509.Certificate // also trusted, while one of the two replaces the other
+	clientCA *ca.Authority     // signs for direct clients, if they are ahead of the hosts in a rotation
+	caKey    []byte            // set until a new directory has been saved
 	// unsaved holds the secrets and other inputs that Save has yet to write. nil deletes a file.
 	unsaved map[string][]byte
 }
@@ -47,7 +50,7 @@ func New(path string, spec Spec, now time.Time) (d *Directory, err error) {
 	spec.Format, spec.ID = format, randomHex(8)
 	spec.adoptCurrentRevision()
 	spec.AppliedRevision, spec.KeepsSavePoints = spec.Revision, false
-	spec.SentinelSettings = spec.withWitnessDefault()
+	spec.SentinelSettings = spec.WithWitnessDefault()
 	if err := spec.Validate(); err != nil {
 		return nil, err
 	}
@@ -56,8 +59,8 @@ func New(path string, spec Spec, now time.Time) (d *Directory, err error) {
 	return d, err
 }
 
-func randomHex(bytes int) string {
-	b := make([]byte, bytes)
+func randomHex(size int) string {
+	b := make([]byte, size)
 	rand.Read(b)
 	return hex.EncodeToString(b)
 }
@@ -74,7 +77,7 @@ func Open(path string) (*Directory, error) {
 	} else if err != nil {
 		return nil, err
 	}
-	if err = json.Unmarshal(text, &d.Spec); err == nil {
+	if err = json.Unmarshal(bytes.TrimPrefix(text, []byte("\ufeff")), &d.Spec); err == nil {
 		err = d.Spec.Validate()
 	}
 	if err != nil {
@@ -152,9 +155,43 @@ func (d *Directory) Save(now time.Time, renewClients bool) error {
 	}
 	if d.caKey != nil {
 		maps.Copy(files, d.unsaved)
-		return d.create(files)
+		err = d.create(files)
+	} else {
+		err = d.update(files)
 	}
-	return d.update(files)
+	if err == nil {
+		d.caKey, d.unsaved = nil, nil
+	}
+	return err
+}
+
+// IsNew reports whether Save has yet to create the directory.
+func (d *Directory) IsNew() bool { return d.caKey != nil }
+
+// WriteFile replaces a file of an existing directory.
+func (d *Directory) WriteFile(name string, contents []byte) error {
+	return writeFiles(d.Path, map[string][]byte{name: contents})
+}
+
+// IsCurrent reports whether the bundle at path is from the last Save, which may have been interrupted.
+func (d *Directory) IsCurrent(path string) bool {
+	f, err := os.Open(path)
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	a, _ := Read(f) // an invalid bundle has no manifest
+	var m ApplicationManifest
+	return json.Unmarshal(slices.Concat(a[ManifestFile], a[ApplicationManifestFile], a[BackupManifestFile]), &m) == nil && m.Serial == d.Spec.Serial
+}
+
+// Access returns the administrator's access to the deployment, with a new certificate.
+func (d *Directory) Access(now time.Time) (admin.Access, error) {
+	b, err := d.Bundle(d.Spec.DataHosts()[0], now)
+	if err != nil {
+		return admin.Access{}, err
+	}
+	return b.Access()
 }
 
 // update writes files to an existing directory.
@@ -189,7 +226,7 @@ func (d *Directory) render(now time.Time, renewClients bool) (files map[string][
 		return nil, err
 	}
 	if renewClients {
-		cert, key, err := d.issue("operator", nil, now)
+		cert, key, err := d.issueDirect("operator", now)
 		if err != nil {
 			return nil, err
 		}

@@ -17,6 +17,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/client"
 	"github.com/vedette-ha/vedette/internal/info"
 	"github.com/vedette-ha/vedette/internal/reference"
+	"github.com/vedette-ha/vedette/internal/reference/ca"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/internal/text/conf"
 )
@@ -118,7 +119,7 @@ func (b *Bundle) Locate(ctx context.Context, d *admin.Deployment) (r Running, er
 		switch failure := found.Errors[addr]; {
 		case IsWrongPassword(failure):
 			err = StaleError{[]reference.Secret{reference.SentinelAdmin}}
-		case isUnreachable(failure):
+		case IsUnreachable(failure):
 			reasons = append(reasons, addr+": "+client.Reason(failure))
 		case failure != nil:
 			err = fmt.Errorf("the sentinel %s cannot be used: %s", addr, client.Reason(failure))
@@ -150,7 +151,8 @@ func IsWrongPassword(err error) bool {
 	return errors.As(err, &refused) && refused.Prefix() == "WRONGPASS"
 }
 
-func isUnreachable(err error) bool {
+// IsUnreachable reports whether err is a failure to connect, or a timeout.
+func IsUnreachable(err error) bool {
 	var op *net.OpError
 	var timeout net.Error
 	return errors.As(err, &op) && op.Op == "dial" || errors.As(err, &timeout) && timeout.Timeout()
@@ -190,6 +192,21 @@ func Login(ctx context.Context, addr string, o client.Options) error {
 		conn.Close()
 	}
 	return err
+}
+
+// LoadedSerial is like Login, and returns the serial number of the bundle whose certificate addr presents.
+func LoadedSerial(ctx context.Context, addr string, o client.Options) (serial int, err error) {
+	verify := o.TLS.VerifyConnection
+	o.TLS = o.TLS.Clone()
+	o.TLS.VerifyConnection = func(s tls.ConnectionState) error {
+		err := verify(s)
+		if err == nil {
+			serial = ca.BundleSerial(s.PeerCertificates[0])
+		}
+		return err
+	}
+	err = Login(ctx, addr, o)
+	return serial, err
 }
 
 // ForgetRetired makes the sentinels forget the retired hosts that they still list. SENTINEL RESET forgets

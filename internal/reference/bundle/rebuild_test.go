@@ -125,7 +125,7 @@ func TestRebuildOfWitnessLayout(t *testing.T) {
 		for _, witness := range []bool{true, false} {
 			d := saved(t, time.Now())
 			d.Spec.Hosts = hosts(true)
-			d.Spec.SentinelSettings = d.Spec.withWitnessDefault()
+			d.Spec.SentinelSettings = d.Spec.WithWitnessDefault()
 			r, err := d.PlanRebuild(hosts(witness), stored, time.Now())
 			check(t, err)
 			line := reference.ConsistencyLine(d.Spec.Master)

@@ -1,6 +1,7 @@
 package bundle
 
 import (
+	"cmp"
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/json"
@@ -60,6 +61,8 @@ type Rotation struct {
 	Step RotationStep `json:"step"`
 	// Serial is the lowest serial number of a bundle that has the contents of Step.
 	Serial int `json:"serial"`
+	// Early means that direct clients get their certificates from the new CA already at [StepAdd].
+	Early bool `json:"early,omitempty"`
 	// Unmanaged lists the users and settings that the sentinels manage only for this rotation.
 	Unmanaged []desired.Item `json:"unmanaged,omitempty"`
 }
@@ -99,8 +102,13 @@ func (d *Directory) loadCA() (err error) {
 	if d.ca, err = ca.Load(d.File(cert), d.File(key)); err != nil {
 		return fmt.Errorf("load the CA from %s: %w", d.File(cert), err)
 	}
-	if d.otherCA = nil; other == "" {
+	if d.otherCA, d.clientCA = nil, nil; other == "" {
 		return nil
+	}
+	if r.Early {
+		if d.clientCA, err = ca.Load(d.File(newCAFile), d.File(newCAFile)); err != nil {
+			return err
+		}
 	}
 	text, err := os.ReadFile(d.File(other))
 	if err != nil {
@@ -133,6 +141,31 @@ func (d *Directory) trustedPEM() []byte {
 // issue returns a new certificate and its key, for the current bundles.
 func (d *Directory) issue(name string, serverNames []string, now time.Time) (cert, key []byte, err error) {
 	return d.ca.ForBundle(d.Spec.Serial).Issue(name, serverNames, now, d.Spec.validFor())
+}
+
+// issueDirect is like issue, for a client that has no bundle.
+func (d *Directory) issueDirect(name string, now time.Time) (cert, key []byte, err error) {
+	return cmp.Or(d.clientCA, d.ca).ForBundle(d.Spec.Serial).Issue(name, nil, now, d.Spec.validFor())
+}
+
+// ReissueClients sets [Rotation.Early], and saves the directory. Every host must trust the new CA.
+func (d *Directory) ReissueClients(now time.Time) error {
+	d.Spec.Rotation.Early = true
+	if err := d.loadCA(); err != nil {
+		return err
+	}
+	return d.Save(now, true)
+}
+
+// ClientCertificates returns when those of direct clients expire, and whether they are from the CA that a
+// rotation introduces. The operator's certificate is written last, so it stands for all.
+func (d *Directory) ClientCertificates() (expire time.Time, reissued bool) {
+	operator, err := tls.LoadX509KeyPair(d.File(operatorFile), d.File(operatorFile))
+	if err != nil {
+		return time.Time{}, false
+	}
+	next, err := ca.Load(d.File(newCAFile), d.File(newCAFile))
+	return operator.Leaf.NotAfter, d.Spec.Rotation != nil && err == nil && operator.Leaf.CheckSignatureFrom(next.Certificate()) == nil
 }
 
 // BeginRotation generates the new values, and records the rotation at [StepAdd].
@@ -218,9 +251,8 @@ func (d *Directory) renderCA(files map[string][]byte) (reissue bool, err error) 
 	}
 	text, err := os.ReadFile(d.File(newCAFile))
 	files[caKeyFile] = pem.EncodeToMemory(findPEM(text, "PRIVATE KEY"))
-	// The operator's certificate is written last, so it stands for all.
-	operator, unusable := tls.LoadX509KeyPair(d.File(operatorFile), d.File(operatorFile))
-	return unusable != nil || operator.Leaf.CheckSignatureFrom(d.ca.Certificate()) != nil, err
+	_, reissued := d.ClientCertificates()
+	return !reissued, err
 }
 
 // EndRotation records that the old values are revoked, and deletes the rotation's files. Without a

@@ -69,6 +69,11 @@ type Spec struct {
 	Rotation *Rotation `json:"rotation,omitempty"` // the one in progress
 }
 
+// DefaultSpec returns a deployment without hosts.
+func DefaultSpec() Spec {
+	return Spec{Format: format, Master: "mymaster", ValidForDays: 730, Ports: Ports{Server: 6379, Sentinel: 26379, Proxy: 6380, Dashboard: 8379}}
+}
+
 // Host is a host that runs one sentinel and, unless it is a witness, one data server.
 type Host struct {
 	Name string `json:"name"` // IP address or host name
@@ -148,9 +153,9 @@ func (s *Spec) ServerAddrs() (addrs []string) {
 // Witnesses returns the number of hosts without a data server.
 func (s *Spec) Witnesses() int { return len(s.Hosts) - len(s.DataHosts()) }
 
-// withWitnessDefault returns the sentinel settings of a new deployment. With two data hosts, they include
+// WithWitnessDefault returns the sentinel settings of a new deployment. With two data hosts, they include
 // no-loss-prefer consistency. It is stored like an operator's setting, so that no update changes it.
-func (s *Spec) withWitnessDefault() []string {
+func (s *Spec) WithWitnessDefault() []string {
 	if len(s.DataHosts()) != 2 || !s.Reference(s.Revision, nil).MayDefaultToConsistency() {
 		return s.SentinelSettings
 	}
@@ -208,7 +213,7 @@ func (s *Spec) Validate() error {
 			return err
 		}
 	}
-	return cmp.Or(s.Backup.validate(), s.Rotation.validate(), s.validateSettings())
+	return cmp.Or(s.Backup.Validate(), s.Rotation.validate(), s.validateSettings())
 }
 
 func checkFormat(n int) error {
@@ -220,11 +225,15 @@ func checkFormat(n int) error {
 
 func (s *Spec) validFor() time.Duration { return time.Duration(min(s.ValidForDays, 1<<16)) * day }
 
-// validateSettings rejects extra lines that would override what the tools rely on.
-func (s *Spec) validateSettings() error {
+// IsReserved reports whether the tools rely on the value that the bundles give a directive.
+func IsReserved(name string) bool {
 	reserved := strings.Fields("port tls-port bind dir include replicaof slaveof user aclfile requirepass masterauth masteruser primaryauth primaryuser " +
 		"tls-cert-file tls-key-file tls-ca-cert-file tls-replication cluster-enabled replica-announce-ip slave-announce-ip availability-zone " +
 		"monitor myid witness announce-ip auth-user auth-pass sentinel-user sentinel-pass cluster-secret")
+	return slices.Contains(reserved, name) || slices.Contains(reserved, strings.TrimSuffix(strings.TrimSuffix(name, "-file"), "-env"))
+}
+
+func (s *Spec) validateSettings() error {
 	for _, line := range slices.Concat(s.ServerSettings, s.SentinelSettings) {
 		words, err := conf.SplitArgs(line)
 		if err != nil || len(words) < 2 || strings.ContainsAny(line, "\r\n\x00") || strings.HasPrefix(words[0], "#") {
@@ -234,7 +243,7 @@ func (s *Spec) validateSettings() error {
 		if name == "sentinel" {
 			name = strings.ToLower(words[1])
 		}
-		if slices.Contains(reserved, name) || slices.Contains(reserved, strings.TrimSuffix(strings.TrimSuffix(name, "-file"), "-env")) {
+		if IsReserved(name) {
 			return fmt.Errorf("%s cannot be given as a setting, because vedette init manages it", name)
 		}
 	}
@@ -330,5 +339,5 @@ func (s *Spec) unknownHost(name string) error {
 func (s *Spec) SameRequest(other *Spec) bool {
 	sameHost := func(a, b Host) bool { return a.Name == b.Name && a.Zone == b.Zone && a.Witness == b.Witness }
 	return s.Master == other.Master && s.Ports == other.Ports && s.ValidForDays == other.ValidForDays && slices.EqualFunc(s.Hosts, other.Hosts, sameHost) &&
-		slices.Equal(s.Names, other.Names) && slices.Equal(s.ServerSettings, other.ServerSettings) && slices.Equal(s.withWitnessDefault(), other.withWitnessDefault())
+		slices.Equal(s.Names, other.Names) && slices.Equal(s.ServerSettings, other.ServerSettings) && slices.Equal(s.WithWitnessDefault(), other.WithWitnessDefault())
 }

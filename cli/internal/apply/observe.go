@@ -1,0 +1,282 @@
+package apply
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/vedette-ha/vedette/cli/internal/apply/plan"
+	"github.com/vedette-ha/vedette/cli/internal/deployfile"
+	"github.com/vedette-ha/vedette/cli/internal/manage"
+	"github.com/vedette-ha/vedette/cli/internal/service"
+	"github.com/vedette-ha/vedette/internal/admin"
+	"github.com/vedette-ha/vedette/internal/client"
+	"github.com/vedette-ha/vedette/internal/desired"
+	"github.com/vedette-ha/vedette/internal/reference/bundle"
+	"github.com/vedette-ha/vedette/internal/text/bit"
+)
+
+// maxConnections stays below the ten unauthenticated connections that a jump host's sshd allows by default.
+const maxConnections = 8
+
+// observe updates e.state. It asks the running processes every time, but surveys a host again only if a step
+// has touched it.
+func (e *executor) observe(ctx context.Context) error {
+	s := &e.state
+	s.Now, s.Path, s.New, s.Spec = time.Now(), e.dir.Path, e.dir.IsNew(), e.dir.Spec
+	s.Seeded = e.dir.HasSeed(s.Spec.DataHosts()[0].Name)
+	s.ClientsExpire, s.ClientsReissued = e.dir.ClientCertificates()
+	placed := s.Known(e.File).Placed
+	e.surveyHosts(ctx, placed)
+	if e.liveErr = e.observeProcesses(ctx, placed); ctx.Err() != nil {
+		return errInterrupted
+	}
+	if slices.ContainsFunc(s.Known(e.File).Placed, func(on plan.Placement) bool { return !on.In(placed) }) {
+		return e.observe(ctx) // the sentinels list a retired host
+	}
+	return nil
+}
+
+func (e *executor) surveyHosts(ctx context.Context, placed []plan.Placement) {
+	var group errgroup.Group
+	var mu sync.Mutex // guards e.state.Hosts
+	group.SetLimit(maxConnections)
+	for _, on := range placed {
+		current, seen := e.surveyed[on.Name]
+		if current || on.Manual {
+			continue
+		}
+		e.surveyed[on.Name] = true
+		group.Go(func() error {
+			var h plan.Host
+			if s, err := e.survey(ctx, on.Host, !seen && !e.Uninstall); err != nil {
+				h.Err = strings.ReplaceAll(err.Error(), "\n", " ")
+			} else {
+				h.Survey = s
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			e.state.Hosts[on.Name] = h
+			return nil
+		})
+	}
+	_ = group.Wait() // a failure is a fact about its host
+}
+
+// touch makes the next observation survey a host, under all its names.
+func (e *executor) touch(name string) {
+	for other, h := range e.state.Hosts {
+		if h.Machine != "" && h.Machine == e.state.Hosts[name].Machine {
+			e.surveyed[other] = false
+		}
+	}
+}
+
+func (e *executor) process(host, role string) service.Process {
+	port := map[string]int{service.Server: e.dir.Spec.Ports.Server, service.Sentinel: e.dir.Spec.Ports.Sentinel}[role]
+	return service.Process{Role: role, Addr: bundle.Addr(host, port), Instance: e.state.Hosts[host].Bundles[plan.Role(role)].Name}
+}
+
+// A probe is the result of logging in to a data server or a sentinel.
+type probe struct {
+	service.Process
+	serial int
+	err    error
+}
+
+// probe logs in to the processes of the members among placed, concurrently.
+func (e *executor) probe(ctx context.Context, access admin.Access, placed ...plan.Placement) (probes []*probe) {
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	for _, on := range placed {
+		for _, role := range on.Processes() {
+			if login, isMember := map[string]client.Options{service.Server: access.Node, service.Sentinel: access.Sentinel}[role]; isMember {
+				p := &probe{Process: e.process(on.Name, role)}
+				probes = append(probes, p)
+				wg.Go(func() { p.serial, p.err = bundle.LoadedSerial(ctx, p.Addr, login) })
+			}
+		}
+	}
+	return probes
+}
+
+// observeProcesses connects with the directory's current credentials. The error says why no master is known.
+func (e *executor) observeProcesses(ctx context.Context, placed []plan.Placement) error {
+	s := &e.state
+	e.disconnect()
+	access, err := e.dir.Access(time.Now())
+	if s.Live = nil; err != nil {
+		return err
+	}
+	for name, h := range s.Hosts {
+		s.Hosts[name] = plan.Host{Err: h.Err, Survey: h.Survey}
+	}
+	var failures []string
+	access.Sentinels = nil // one that is not installed yet, or no longer, would count as down
+	for _, p := range e.probe(ctx, access, placed...) {
+		h := s.Hosts[p.Host()]
+		if p.err == nil {
+			h.Responding++
+		} else if bundle.IsUnreachable(p.err) && !errors.Is(p.err, syscall.ECONNREFUSED) {
+			h.Filtered = p.Addr + ": " + client.Reason(p.err)
+		}
+		if p.serial > 0 {
+			h.Serial = min(cmp.Or(h.Serial, p.serial), p.serial)
+		}
+		switch s.Hosts[p.Host()] = h; {
+		case p.Role != service.Sentinel || s.FormerName(p.Host()) != "":
+		case p.err == nil:
+			access.Sentinels = append(access.Sentinels, p.Addr)
+		default:
+			failures = append(failures, p.Addr+": "+client.Reason(p.err))
+		}
+	}
+	if len(access.Sentinels) == 0 {
+		return fmt.Errorf("no sentinel can be used (%s)", strings.Join(failures, "; "))
+	}
+	e.live = admin.Open(access)
+	s.Live, err = e.readLive(ctx)
+	return err
+}
+
+func (e *executor) disconnect() {
+	if e.live != nil {
+		e.live.Close()
+	}
+	e.live, e.group = nil, nil
+}
+
+func hostOf(addr string) string {
+	host, _, _ := net.SplitHostPort(addr)
+	return host
+}
+
+func (e *executor) readLive(ctx context.Context) (live *plan.Live, err error) {
+	p := e.live.Inspect(ctx)
+	m := p.Master(e.dir.Spec.Master)
+	if m == nil || !m.Answered {
+		return nil, errors.New(strings.Join(append([]string{"the master does not respond."}, findings(p)...), " "))
+	}
+	live = &plan.Live{Master: hostOf(m.Addr), Listed: []string{hostOf(m.Addr)}, Zones: map[string]string{hostOf(m.Addr): m.Zone}, Memory: m.Memory, Findings: findings(p)}
+	live.Up = map[string]int{live.Master: 1}
+	for i := range m.Replicas {
+		r := &m.Replicas[i]
+		live.Up[hostOf(r.Addr)] += bit.Of(r.Up)
+		if live.Listed = append(live.Listed, hostOf(r.Addr)); r.Answered {
+			live.Zones[hostOf(r.Addr)] = r.Zone
+		}
+	}
+	for i := range p.Sentinels {
+		n := &p.Sentinels[i]
+		live.Up[hostOf(n.Addr)] += bit.Of(n.Up)
+		live.Listed, live.Formed = append(live.Listed, hostOf(n.Addr)), live.Formed || n.Leader && len(m.Replicas) > 0
+	}
+	for i := range m.Proxies {
+		if m.Proxies[i].Sentinel == "" && m.Proxies[i].Local {
+			live.Proxies = append(live.Proxies, m.Proxies[i].Addr)
+		}
+	}
+	if e.group, err = manage.Open(e.live, p); err == nil {
+		err = e.readValues(ctx, m.Addr, live)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read the settings and users: %s", client.Reason(err))
+	}
+	return live, nil
+}
+
+func findings(p *admin.Snapshot) (texts []string) {
+	for i := range p.Warnings {
+		if p.Warnings[i].Health > admin.Healthy {
+			texts = append(texts, p.Warnings[i].Text)
+		}
+	}
+	return texts
+}
+
+// readValues fills in [plan.Live.Values] and [plan.Live.Chosen].
+func (e *executor) readValues(ctx context.Context, master string, live *plan.Live) error {
+	summary, err := e.group.Summary(ctx)
+	if err != nil {
+		return err
+	}
+	hidden := slices.AppendSeq(slices.Collect(maps.Keys(e.File.Set.Settings)), maps.Keys(summary.Settings))
+	server, err := e.live.Server(master).Read(ctx, hidden...)
+	if err != nil || server.Refusal != "" {
+		return cmp.Or(err, errors.New("the master does not show them to admin"))
+	}
+	set := deployfile.Set{Settings: server.Settings, Users: map[string]string{}}
+	maps.Copy(set.Settings, e.group.Options(summary))
+	for name, u := range server.Users {
+		set.Users[name] = deployfile.RulesOf(u)
+	}
+	live.Values, live.Chosen = set.Values(), chosen(&e.dir.Spec, summary, &set)
+	wanted, record := e.File.Set.Values(), e.state.Known(e.File)
+	for item, value := range live.Values {
+		inFile, isWanted := wanted[item]
+		applied, isApplied := record.Values[item.String()]
+		listed, isListed := record.Listed[item.String()]
+		managed, isManaged := summary.Settings[item.Name]
+		switch {
+		case isWanted && deployfile.Satisfies(item, value, inFile):
+			live.Values[item] = inFile
+		case isApplied && (isListed && listed == value || deployfile.Satisfies(item, value, applied)):
+			live.Values[item] = applied
+		case isManaged && item.Kind == desired.KindSetting && slices.Contains(live.Chosen, item) && deployfile.Satisfies(item, value, managed):
+			live.Values[item] = managed
+		}
+	}
+	return nil
+}
+
+// chosen returns the managed settings and users, and the sentinels' options that differ from the bundles'.
+func chosen(spec *bundle.Spec, summary desired.Summary, live *deployfile.Set) (items []desired.Item) {
+	initial, own := deployfile.FromSpec(spec).Set.Settings, spec.Reference(spec.AppliedRevision, nil)
+	for _, s := range own.MasterSettings() {
+		initial[s.Name] = cmp.Or(initial[s.Name], s.Value)
+	}
+	for _, name := range slices.Sorted(maps.Keys(live.Settings)) {
+		_, isChosen := summary.Settings[name]
+		if o, isOption := summary.MasterOptions[name]; isOption {
+			isChosen = o.Value != cmp.Or(initial[name], o.Default) && name != "no-loss" // it is off until the replicas are there
+		}
+		if isChosen && deployfile.CheckSetting(name, live.Settings[name]) == nil {
+			items = append(items, desired.Item{Kind: desired.KindSetting, Name: name})
+		}
+	}
+	for _, name := range summary.Users {
+		item := desired.Item{Kind: desired.KindUser, Name: name}
+		onlyRotated := name == desired.DefaultUser && deployfile.Satisfies(item, live.Users[name], own.ServerUsers()[0].Rules)
+		if !onlyRotated && deployfile.CheckUser(name, strings.Fields(live.Users[name])) == nil {
+			items = append(items, item)
+		}
+	}
+	return items
+}
+
+// Describe returns the file for an existing directory, with the settings and users that are in effect.
+// If the deployment cannot be reached, they are the directory's.
+func Describe(ctx context.Context, d *bundle.Directory) *deployfile.File {
+	f := deployfile.FromSpec(&d.Spec)
+	e := newExecutor(d, Options{Goal: plan.Goal{File: f}})
+	defer e.disconnect()
+	if e.observeProcesses(ctx, plan.Placements(f)) != nil {
+		return f
+	}
+	for _, item := range slices.AppendSeq(e.state.Live.Chosen, maps.Keys(f.Set.Values())) {
+		if value, exists := e.state.Live.Values[item]; exists {
+			map[desired.Kind]map[string]string{desired.KindSetting: f.Set.Settings, desired.KindUser: f.Set.Users}[item.Kind][item.Name] = value
+		}
+	}
+	return f
+}

@@ -1,0 +1,257 @@
+package plan
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+
+	"github.com/vedette-ha/vedette/cli/internal/service"
+	"github.com/vedette-ha/vedette/internal/desired"
+	"github.com/vedette-ha/vedette/internal/reference/bundle"
+	"github.com/vedette-ha/vedette/internal/text/bit"
+)
+
+// This file plans where the deployment is installed.
+
+func (p Placement) describe() string {
+	if p.Witness {
+		return "the sentinel"
+	}
+	return map[Role]string{Member: "the data server and the sentinel", Proxy: "the local proxy", Backup: "the backup service"}[p.Role]
+}
+
+func membersOf(list []Placement) []Placement {
+	return slices.DeleteFunc(slices.Clone(list), func(on Placement) bool { return on.Role != Member })
+}
+
+func (p *planner) members() []Placement { return membersOf(p.wanted) }
+
+func sorted(list []Placement, rank func(Placement) int) []Placement {
+	return slices.SortedStableFunc(slices.Values(list), func(a, b Placement) int { return cmp.Compare(rank(a), rank(b)) })
+}
+
+// hasUnit reports whether one of the units of on exists, and passes the test.
+func (p *planner) hasUnit(on Placement, test func(Unit) bool) bool {
+	return slices.ContainsFunc(on.Processes(), func(role string) bool { u, exists := p.s.Hosts[on.Name].Units[role]; return exists && test(u) })
+}
+
+func anyUnit(Unit) bool     { return true }
+func isRunning(u Unit) bool { return u.Running }
+
+func (p *planner) inService(on Placement) bool {
+	return !slices.ContainsFunc(on.Processes(), func(role string) bool { u := p.s.Hosts[on.Name].Units[role]; return !u.Running || !u.Enabled })
+}
+
+func (p *planner) isListed(name string) bool {
+	return p.s.Live != nil && slices.Contains(p.s.Live.Listed, name)
+}
+
+// FormerName returns the other address under which the host with this name was installed, or "".
+func (s *State) FormerName(name string) string {
+	if former := s.Hosts[name].Bundles[Member].Name; former != name {
+		return former
+	}
+	return ""
+}
+
+// startMembers brings every member into service: first those that may have data, then the initial master.
+func (p *planner) startMembers() {
+	for _, on := range sorted(p.members(), func(on Placement) int {
+		return 2*bit.Of(!p.s.Hosts[on.Name].Configured) + bit.Of(on.Name != p.spec.DataHosts()[0].Name)
+	}) {
+		h := p.s.Hosts[on.Name]
+		responds := h.Responding >= len(on.Processes())
+		switch {
+		case h.Err != "" && (p.s.Unused() || !slices.Contains(p.s.Spec.HostNames(), on.Name)):
+			p.refuse("%s: %s", on.Name, h.Err)
+		case h.Err != "":
+			p.add(Step{Action: Check, On: on}, "check %s", on.describe())
+		case on.Manual && responds, p.inService(on), p.s.FormerName(on.Name) != "":
+		case !h.Configured:
+			p.install(on, p.awaitedMaster(on))
+		case p.s.Live != nil && p.s.Live.Formed && !p.isListed(on.Name) && !p.hasUnit(on, isRunning):
+			p.rejoin(on, "")
+		default:
+			p.deliver(Step{On: on})
+			p.add(Step{Action: Start, On: on}, "enable and start %s", on.describe())
+			p.started, p.current = append(p.started, on), append(p.current, on)
+		}
+		if (h.Err != "" || on.Manual) && !responds {
+			p.incomplete = cmp.Or(p.incomplete, on.Name+" is not in service")
+		}
+	}
+}
+
+// awaitedMaster returns why a new member must wait for another, or "".
+func (p *planner) awaitedMaster(joining Placement) string {
+	if p.s.Live == nil && p.incomplete != "" && !joining.Manual {
+		return p.incomplete
+	}
+	for _, on := range p.members() {
+		if p.s.Live == nil && p.s.Hosts[on.Name].Err != "" {
+			return "no master responds, and " + on.Name + " may have the data"
+		}
+	}
+	return ""
+}
+
+func (p *planner) install(on Placement, blocked string) {
+	p.deliver(Step{On: on, Blocked: blocked})
+	p.add(Step{Action: Install, On: on, Blocked: blocked}, "install and start %s", on.describe())
+	p.started, p.current = append(p.started, on), append(p.current, on)
+}
+
+// rejoin installs a former member, whose configuration has an outdated address, master or password.
+func (p *planner) rejoin(on Placement, blocked string) {
+	p.add(Step{Action: Reset, On: on, Blocked: blocked}, "set its former configuration aside, to join as a new member")
+	p.install(on, blocked)
+}
+
+// refresh installs the current bundle where an outdated one is.
+func (p *planner) refresh(list []Placement, blocked string) {
+	for _, on := range list {
+		h, required := p.s.Hosts[on.Name], p.record.Required
+		if r := p.spec.Rotation; r != nil && concerns(r.Kind, on.Role) && (r.Kind == bundle.RotateCA || r.Step > bundle.StepAdd) {
+			required = max(required, r.Serial)
+		}
+		serial := h.Bundles[on.Role].Serial
+		if on.Manual {
+			serial = h.Serial
+		}
+		moves := on.Role == Member && p.s.FormerName(on.Name) != "" && !on.In(p.started)
+		if serial < required && !on.In(p.current) && h.Err == "" && !moves && (!on.Manual || on.Role == Member) {
+			p.add(Step{Action: Refresh, On: on, Blocked: blocked}, "install the new bundle for %s", on.describe())
+			p.current = append(p.current, on)
+		}
+	}
+}
+
+// removeMembers takes hosts and addresses out of the deployment, one at a time: first those that are lost,
+// because the others need a healthy deployment, and the master last, so that it moves only once.
+func (p *planner) removeMembers() {
+	if quorum := p.record.Quorum; quorum > 0 {
+		values := map[desired.Item]string{{Kind: desired.KindSetting, Name: "quorum"}: strconv.Itoa(quorum)}
+		p.add(Step{Action: SetQuorum, Values: values, Blocked: p.incomplete}, "set the quorum to %d", quorum)
+	}
+	list := membersOf(p.leaving)
+	for _, on := range p.members() {
+		if former := p.s.FormerName(on.Name); former != "" {
+			list = append(slices.DeleteFunc(list, func(old Placement) bool { return old.Name == former }), on)
+		}
+	}
+	address := func(on Placement) string {
+		if on.In(p.wanted) {
+			return p.s.FormerName(on.Name)
+		}
+		return on.Name
+	}
+	for _, on := range sorted(list, func(on Placement) int {
+		return bit.Of(p.serving(on, address(on)) >= len(on.Processes())) + bit.Of(address(on) == p.master)
+	}) {
+		old := on
+		old.Name = address(on)
+		p.removeMember(on, old)
+	}
+}
+
+// serving counts the processes of on that work under an address. One slow login must not make a host count as lost.
+func (p *planner) serving(on Placement, address string) int {
+	if p.s.Live != nil && p.inService(on) {
+		return max(p.s.Hosts[address].Responding, p.s.Live.Up[address])
+	}
+	return p.s.Hosts[address].Responding
+}
+
+// removeMember takes the address old out of the deployment. on is its machine, which stays if it has a new address.
+func (p *planner) removeMember(on, old Placement) {
+	step, responding := Step{Action: Uninstall, On: on, Blocked: p.incomplete}, p.serving(on, old.Name)
+	p.failOver(on, old.Name)
+	// A member that has lost a process keeps the deployment from being healthy.
+	if responding >= len(on.Processes()) && p.isListed(old.Name) {
+		step.Vacates = old.Name
+	}
+	moves := on.Name != old.Name
+	switch {
+	case moves && p.hasUnit(on, func(u Unit) bool { return u.Running || u.Enabled }):
+		step.Action = Stop
+		p.add(step, "stop %s, whose address was %s", on.describe(), old.Name)
+	case moves:
+	case responding > 0 || p.hasUnit(on, anyUnit) && p.s.FormerName(on.Name) == "":
+		if p.add(step, "uninstall %s; the data stays on the host", on.describe()); p.lastIsBlocked() {
+			p.incomplete = cmp.Or(p.incomplete, on.Name+" is still running")
+		}
+		p.note("%s keeps valid credentials. Erase it, or replace them with --rotate.", on.Name)
+	case p.s.Hosts[on.Name].Err != "":
+		p.note("%s cannot be reached, so nothing is uninstalled there. If it returns, run vedette apply again.", on.Name)
+	}
+	if old.In(p.leaving) {
+		p.add(Step{Action: Forget, On: old, Blocked: p.incomplete}, "make the sentinels forget it")
+	}
+	if moves {
+		p.rejoin(on, p.incomplete)
+	}
+}
+
+func (p *planner) failOver(on Placement, address string) {
+	if address == p.master {
+		p.add(Step{Action: FailOver, On: on, Vacates: address}, "hand the master's role to a replica, without loss")
+		p.master = ""
+	}
+}
+
+// clients plans the local proxies and the backup. Removals come first: two backups must not share a location.
+func (p *planner) clients() {
+	for _, on := range p.leaving {
+		h := p.s.Hosts[on.Name]
+		renamed := slices.ContainsFunc(p.wanted, func(w Placement) bool { return w.Role == on.Role && p.s.Hosts[w.Name].Machine == h.Machine })
+		switch {
+		case on.Role == Member:
+		case h.Err != "" || on.Manual:
+			p.add(Step{Action: Forget, On: on}, "forget %s, which cannot be reached; if the host still exists, run vedette uninstall there", on.describe())
+		case renamed || h.Bundles[on.Role].Name == "":
+			p.add(Step{Action: Forget, On: on}, "forget this name for %s", on.describe())
+		default:
+			p.uninstallClient(on)
+		}
+	}
+	for _, on := range p.wanted {
+		switch {
+		case on.Role == Member, on.Manual:
+		case p.s.Hosts[on.Name].Err != "":
+			p.add(Step{Action: Check, On: on}, "check %s", on.describe())
+		case !p.inService(on):
+			p.install(on, "")
+		default:
+			p.restartClient(on)
+			p.refresh([]Placement{on}, "")
+		}
+	}
+}
+
+func (p *planner) uninstallClient(on Placement) {
+	p.add(Step{Action: Uninstall, On: on}, "uninstall %s; %s", on.describe(), map[Role]string{Proxy: "applications there lose their connections", Backup: "the backups stay"}[on.Role])
+}
+
+// uninstallAll stops the sentinels before any data server, so that no failover changes the data that stays.
+func (p *planner) uninstallAll() {
+	var members []Placement
+	for _, on := range p.s.Known(p.g.File).Placed {
+		h := p.s.Hosts[on.Name]
+		remains := p.hasUnit(on, anyUnit) || p.g.Purge && h.Bundles[on.Role].Name != ""
+		switch {
+		case on.Manual && h.Responding == 0, !remains && h.Err == "" && !on.Manual:
+		case on.Role == Member:
+			members = append(members, on)
+		default:
+			p.uninstallClient(on)
+		}
+	}
+	for _, on := range members {
+		if p.s.Hosts[on.Name].Units[service.Sentinel].Running {
+			p.add(Step{Action: Stop, On: on, Process: service.Sentinel}, "stop the sentinel")
+		}
+	}
+	for _, on := range members {
+		p.add(Step{Action: Uninstall, On: on}, "uninstall %s%s", on.describe(), map[bool]string{true: ", and DELETE THE DATA", false: "; the data stays on the host"}[p.g.Purge])
+	}
+}

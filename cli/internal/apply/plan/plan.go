@@ -1,0 +1,233 @@
+// Package plan decides what `vedette apply` does. [Make] turns a goal and one observation into ordered steps.
+// It performs no I/O and reads no clock.
+//
+// A plan is never stored. The executor runs its first step, observes again and asks for a new one, so resuming
+// is the same as starting. Invariant: after any step, and after any part of one, the next plan leads to the goal.
+package plan
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/vedette-ha/vedette/internal/desired"
+	"github.com/vedette-ha/vedette/internal/reference/bundle"
+)
+
+// Action is the kind of a step. The names appear in JSON output.
+type Action string
+
+// The actions.
+const (
+	Save      Action = "save"      // write the directory and its bundles; see [Target]
+	Check     Action = "check"     // stands for what a host that cannot be reached may need; always blocked
+	Deliver   Action = "deliver"   // replace the binary or the package, which restarts nothing
+	Install   Action = "install"   // install a bundle, and wait until the host is in service
+	Start     Action = "start"     // start a member again, without waiting for the others
+	Refresh   Action = "refresh"   // give running processes the current bundle
+	FailOver  Action = "failover"  // move the master away
+	Restart   Action = "restart"   // one process
+	Rezone    Action = "rezone"    // restarts the sentinel
+	Stop      Action = "stop"      // one process, or all of a member
+	Reset     Action = "reset"     // set a stopped member's configuration aside, so that it joins as a new one
+	Uninstall Action = "uninstall" // one role
+	Forget    Action = "forget"    // drop a removed role from the sentinels and the record
+	SetQuorum Action = "quorum"
+	Update    Action = "update"    // to the current revision of the reference deployment
+	Configure Action = "configure" // settings, or one user
+	Release   Action = "release"   // drop a setting or a user from the record
+
+	BeginRotation   Action = "begin-rotation"
+	ReissueClients  Action = "reissue-clients"
+	AdvanceRotation Action = "advance-rotation"
+	EndRotation     Action = "end-rotation"
+)
+
+// Step is one action. It contains no secret.
+type Step struct {
+	Action Action `json:"action"`
+	Host   string `json:"host,omitempty"`
+	Text   string `json:"text"`
+	// Blocked says why the step cannot run. Every step that depends on it is blocked too.
+	Blocked string `json:"blocked,omitempty"`
+
+	On      Placement `json:"-"`
+	Process string    `json:"-"` // the role of the process, for Restart and Stop
+	// Vacates, if set, is the member that the step disturbs: the deployment must be healthy, and able to spare it.
+	Vacates string                  `json:"-"`
+	Values  map[desired.Item]string `json:"-"`
+}
+
+func (s Step) String() string { return strings.TrimPrefix(s.Host+": "+s.Text, ": ") }
+
+// NeedsMaster reports whether the step can be planned and run only while the master is known.
+func (s Step) NeedsMaster() bool {
+	return s.Vacates != "" || s.Action == Install && s.On.Role != Member ||
+		!slices.Contains([]Action{Save, Deliver, Install, Start, Refresh, Stop, Uninstall}, s.Action)
+}
+
+// Plan is the way from an observation to the goal.
+type Plan struct {
+	Steps []Step
+	// Refusals say why no step may run.
+	Refusals []string
+	// Down means that no master is known, and that no step would change that.
+	Down  bool
+	Drift []Drift
+	Notes []string
+}
+
+// Next returns the step to run, or nil.
+func (p *Plan) Next() *Step {
+	if i := slices.IndexFunc(p.Steps, func(s Step) bool { return s.Blocked == "" }); i >= 0 && len(p.Refusals) == 0 && !p.Down {
+		return &p.Steps[i]
+	}
+	return nil
+}
+
+type planner struct {
+	Plan
+	g *Goal
+	s *State
+
+	// The rest is the state that the steps so far will produce.
+	spec            bundle.Spec
+	record          Record
+	wanted, leaving []Placement
+	master          string          // "" if it is unknown, as after a failover
+	delivered       map[string]bool // by machine
+	current         []Placement     // they have the latest bundle
+	started         []Placement
+	// incomplete says which member is out of service. It blocks the steps that need all of them.
+	incomplete string
+}
+
+// Make returns the plan. Its order adds redundancy before it takes any away, and changes the members before
+// their clients.
+func Make(g *Goal, s *State) Plan {
+	p := &planner{g: g, s: s, wanted: Placements(g.File), delivered: map[string]bool{}}
+	var changes []string
+	p.spec, p.record, changes = Target(g, s)
+	p.leaving = slices.DeleteFunc(slices.Clone(p.record.Placed), func(on Placement) bool { return on.In(p.wanted) })
+	if s.Live != nil {
+		p.master = s.Live.Master
+	}
+	if p.checkDirectory(); len(p.Refusals) > 0 {
+		return p.Plan
+	}
+	if g.Uninstall {
+		p.uninstallAll()
+		return p.Plan
+	}
+	p.checkFile()
+	p.save(changes)
+	p.startMembers()
+	p.Down = s.Live == nil && !p.revives()
+	p.refresh(p.members(), "")
+	p.removeMembers()
+	p.restartMembers()
+	p.update()
+	p.configure()
+	p.clients()
+	p.rotate()
+	p.checkHosts()
+	p.describeRest()
+	return p.Plan
+}
+
+// add appends a step. One that needs ssh is blocked without it.
+func (p *planner) add(step Step, format string, args ...any) {
+	step.Host, step.Text = step.On.Name, fmt.Sprintf(format, args...)
+	switch {
+	case step.Blocked != "":
+	case step.Vacates != "" && p.incomplete != "", step.NeedsMaster() && p.s.Live == nil && p.incomplete != "":
+		step.Blocked = p.incomplete
+	case step.Action == Forget:
+	case step.On.Manual:
+		step.Blocked = "it has no ssh; " + p.byHand(step)
+	default:
+		step.Blocked = p.s.Hosts[step.Host].Err
+	}
+	p.Steps = append(p.Steps, step)
+}
+
+func (p *planner) byHand(step Step) string {
+	switch step.Action {
+	case Install, Refresh:
+		return "run vedette install there, with " + (&bundle.Directory{Path: p.s.Path, Spec: p.spec}).BundlePath(step.Host)
+	case FailOver:
+		return "run vedette failover --here there"
+	case Uninstall:
+		return "run vedette uninstall there"
+	}
+	return "do this yourself"
+}
+
+func (p *planner) lastIsBlocked() bool { return p.Steps[len(p.Steps)-1].Blocked != "" }
+
+func (p *planner) note(format string, args ...any) {
+	if text := fmt.Sprintf(format, args...); !slices.Contains(p.Notes, text) {
+		p.Notes = append(p.Notes, text)
+	}
+}
+
+func (p *planner) refuse(format string, args ...any) {
+	if text := fmt.Sprintf(format, args...); !slices.Contains(p.Refusals, text) {
+		p.Refusals = append(p.Refusals, text)
+	}
+}
+
+func (p *planner) save(changes []string) {
+	switch {
+	case p.s.New:
+		p.add(Step{Action: Save}, "create %s, with a new CA and new passwords", p.s.Path)
+	case len(changes) > 0 && p.s.Seeded && p.s.Live == nil:
+		p.refuse("%s holds the bundles of a rebuild, which must be installed first; until then, undo this in the file: %s", p.s.Path, strings.Join(changes, "; "))
+	case len(changes) > 0:
+		p.add(Step{Action: Save}, "write new bundles: %s", strings.Join(changes, "; "))
+	}
+}
+
+// revives reports whether the steps so far, or new certificates, can bring up a master.
+func (p *planner) revives() bool {
+	for _, on := range p.members() {
+		joins := p.spec.Hosts[slices.Index(p.spec.HostNames(), on.Name)].Join && !p.s.Seeded
+		h := p.s.Hosts[on.Name]
+		if expires := h.Bundles[Member].Expires; on.In(p.started) && (h.Configured || !joins) || !expires.IsZero() && expires.Before(p.s.Now) {
+			return true
+		}
+	}
+	return false
+}
+
+// describeRest notes what apply does not manage.
+func (p *planner) describeRest() {
+	f, live := p.g.File, p.s.Live
+	if b := f.Set.Backup; b != nil && b.Host.Name == "" {
+		p.note("The backup has no host in the file, so apply does not install, renew or upgrade it.")
+	}
+	if slices.ContainsFunc(p.wanted, func(on Placement) bool { return on.Manual && (on.Role != Member || p.g.Upgrade) }) {
+		p.note("Hosts without ssh are yours to install, renew and upgrade. Their bundles are in %s/bundles.", p.s.Path)
+	}
+	if len(f.Hosts)%2 == 0 && (len(f.Hosts) != len(p.s.Spec.Hosts) || p.s.Unused()) {
+		p.note("%d sentinels tolerate no more failures than %d.", len(f.Hosts), len(f.Hosts)-1)
+	}
+	if p.s.Unused() && p.spec.Reference(p.spec.Revision, nil).Preference() == "consistency" {
+		p.note("While one data host is down, the other continues alone, and new writes have only one copy (no-loss-prefer consistency).")
+	}
+	if live == nil {
+		return
+	}
+	known := slices.DeleteFunc(slices.Clone(p.record.Placed), func(on Placement) bool { return on.Role != Proxy })
+	if len(live.Proxies) > len(known) {
+		p.note("The sentinels know more local proxies (%s) than the file has applications. Apply renews and upgrades only those in the file.", strings.Join(live.Proxies, ", "))
+	}
+	for _, name := range live.Listed {
+		if !slices.ContainsFunc(membersOf(p.record.Placed), func(on Placement) bool { return on.Name == name }) {
+			p.note("The sentinels also list %s, which is not in the file. Apply leaves it alone.", name)
+		}
+	}
+	for _, finding := range live.Findings {
+		p.note("Not healthy: %s", finding)
+	}
+}

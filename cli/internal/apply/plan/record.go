@@ -1,0 +1,218 @@
+package plan
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/vedette-ha/vedette/cli/internal/deployfile"
+	"github.com/vedette-ha/vedette/internal/desired"
+	"github.com/vedette-ha/vedette/internal/reference/bundle"
+)
+
+// Record is what the deployment directory remembers of earlier files: the facts that cannot be observed.
+// It is zero for a deployment that apply has not seen.
+type Record struct {
+	Format int   `json:"format"`
+	Stamp  Stamp `json:"stamp,omitzero"`
+	// Placed lists where the deployment may be installed, until it has been removed there.
+	Placed []Placement `json:"placed,omitempty"`
+	// Values holds the file's settings and users as they were last applied, by [desired.Item.String]. That tells
+	// an edit of the file from a change made elsewhere. Listed has the master's spelling of a user's rules.
+	Values map[string]string `json:"values"`
+	Listed map[string]string `json:"listed,omitempty"`
+
+	// Required is the lowest serial number of a bundle with the current hosts, backup and certificates.
+	Required int  `json:"required_serial,omitempty"`
+	Unsaved  bool `json:"unsaved,omitempty"`  // the bundles are being written
+	Renewing bool `json:"renewing,omitempty"` // and so are the clients' certificates
+	// What a change of hosts has yet to set.
+	Rezone []string `json:"rezone,omitempty"`
+	Quorum int      `json:"quorum,omitempty"`
+}
+
+// Stamp identifies the last run that changed the deployment. The directory and every member have it, so a
+// copy of the directory that missed a run is recognized.
+type Stamp struct {
+	Generation int    `json:"generation"`
+	By         string `json:"by"` // who ran it, when, and from which directory
+}
+
+// Supersedes reports whether s is from a run that the directory with the stamp own has missed.
+func (s Stamp) Supersedes(own Stamp) bool { return s.Generation >= own.Generation && s != own }
+
+// Known returns the record with what the file and the observation add to it.
+func (s *State) Known(f *deployfile.File) Record {
+	r := s.Record
+	r.Placed, r.Values, r.Listed = Placements(f), map[string]string{}, map[string]string{}
+	maps.Copy(r.Listed, s.Record.Listed)
+	others := slices.Concat(s.Record.Placed, Placements(deployfile.FromSpec(&bundle.Spec{Hosts: s.Spec.Hosts})))
+	for _, name := range s.Spec.Retired {
+		if s.Live != nil && slices.Contains(s.Live.Listed, name) { // a lost host has returned
+			others = append(others, Placement{Member, deployfile.Host{Name: name}})
+		}
+	}
+	for _, p := range others {
+		if !p.In(r.Placed) {
+			r.Placed = append(r.Placed, p)
+		}
+	}
+	if maps.Copy(r.Values, s.Record.Values); s.Record.Values == nil {
+		for item, value := range deployfile.FromSpec(&s.Spec).Set.Values() {
+			if _, inFile := f.Set.Settings[item.Name]; inFile {
+				r.Values[item.String()] = value
+			}
+		}
+	}
+	for item, value := range f.Set.Values() {
+		if live, exists := s.liveValue(item); exists && live == value {
+			if r.Values[item.String()] != value {
+				delete(r.Listed, item.String())
+			}
+			r.Values[item.String()] = value
+		}
+	}
+	return r
+}
+
+func (s *State) liveValue(item desired.Item) (value string, exists bool) {
+	if s.Live != nil {
+		value, exists = s.Live.Values[item]
+	}
+	return value, exists
+}
+
+// Complete notes in r that a step has succeeded.
+func (r *Record) Complete(step Step) {
+	switch step.Action {
+	case Save:
+		r.Unsaved, r.Renewing = false, false
+	case Rezone:
+		r.Rezone = slices.DeleteFunc(r.Rezone, func(name string) bool { return name == step.On.Name })
+	case SetQuorum:
+		r.Quorum = 0
+	case Configure:
+		for item, value := range step.Values {
+			r.Values[item.String()] = value
+		}
+	case Release:
+		for item := range step.Values {
+			delete(r.Values, item.String())
+			delete(r.Listed, item.String())
+		}
+	}
+	if step.Action == Forget || step.Action == Uninstall && step.On.Role != Member {
+		r.Placed = slices.DeleteFunc(r.Placed, step.On.Is)
+	}
+}
+
+// Unused reports whether nothing suggests that the deployment has ever been installed.
+func (s *State) Unused() bool {
+	for _, h := range s.Hosts {
+		if h.Bundles[Member].Name != "" || h.Responding > 0 {
+			return false
+		}
+	}
+	return !slices.ContainsFunc(s.Spec.Hosts, func(h bundle.Host) bool { return h.Join })
+}
+
+// Target returns the description and the record that [Save] writes, and what they change.
+func Target(g *Goal, s *State) (spec bundle.Spec, r Record, changes []string) {
+	f := g.File
+	spec, r = s.Spec, s.Known(f)
+	if s.Unused() {
+		r.Placed = slices.DeleteFunc(r.Placed, func(p Placement) bool { return p.Role == Member && !p.In(Placements(f)) })
+		changes = redescribe(f, &spec, &r)
+	} else {
+		changes = changeHosts(f, s, &spec, &r)
+	}
+	if !f.Set.Backup.Describes(spec.Backup) {
+		spec.Backup, changes = f.Set.Backup.Spec(), append(changes, "no backup")
+		if spec.Backup != nil {
+			changes[len(changes)-1] = "back up to " + strings.Join(spec.Backup.Arguments(), " ") + map[bool]string{false: ", unencrypted"}[spec.Backup.Encrypted]
+		}
+	} else if g.NewS3Keys {
+		changes = append(changes, "new S3 keys")
+	}
+	spec.ValidForDays, spec.Names = cmp.Or(f.ValidForDays, spec.ValidForDays), f.Names
+	if r.Renewing || g.Renew || spec.ValidForDays != s.Spec.ValidForDays || !slices.Equal(spec.Names, s.Spec.Names) || s.renewalIsDue(f) {
+		r.Renewing, changes = true, append(changes, fmt.Sprintf("new certificates, valid for %d days", spec.ValidForDays))
+	}
+	if r.Unsaved && len(changes) == 0 {
+		changes = []string{"complete an interrupted change"}
+	}
+	if len(changes) > 0 {
+		r.Unsaved, r.Required = true, spec.Serial+1
+	}
+	return spec, r, changes
+}
+
+// renewBefore is how long before their expiry apply renews certificates unasked.
+const renewBefore = 30 * 24 * time.Hour
+
+func (s *State) renewalIsDue(f *deployfile.File) bool {
+	margin := min(renewBefore, time.Duration(s.Spec.ValidForDays)*24*time.Hour/3)
+	expires := func(t time.Time) bool { return !t.IsZero() && t.Sub(s.Now) < margin }
+	return expires(s.ClientsExpire) || slices.ContainsFunc(Placements(f), func(p Placement) bool {
+		b := s.Hosts[p.Name].Bundles[p.Role]
+		return expires(b.Expires) && b.Serial >= s.Record.Required // any other is about to be replaced
+	})
+}
+
+// redescribe makes spec that of a new deployment, with the lines of vedette init that the file cannot hold.
+func redescribe(f *deployfile.File, spec *bundle.Spec, r *Record) (changes []string) {
+	described := *f
+	described.Set.Name, described.Ports = cmp.Or(f.Set.Name, spec.Master), f.PortsOr(spec.Ports)
+	next, before := described.Spec(), deployfile.FromSpec(spec)
+	for _, line := range spec.ServerSettings {
+		if len(deployfile.FromSpec(&bundle.Spec{ServerSettings: []string{line}}).Set.Settings) == 0 {
+			next.ServerSettings = append(next.ServerSettings, line)
+		}
+	}
+	for _, line := range spec.SentinelSettings {
+		if len(deployfile.FromSpec(&bundle.Spec{SentinelSettings: []string{line}}).Set.Settings) == 0 {
+			next.SentinelSettings = append(next.SentinelSettings, line)
+		}
+	}
+	next.SentinelSettings = next.WithWitnessDefault()
+	after := deployfile.FromSpec(&next)
+	if slices.Equal(before.Hosts, after.Hosts) && before.Ports == after.Ports && before.Set.Name == after.Set.Name && maps.Equal(before.Set.Settings, after.Set.Settings) {
+		return nil
+	}
+	spec.Master, spec.Hosts, spec.Ports, spec.ServerSettings, spec.SentinelSettings = next.Master, next.Hosts, next.Ports, next.ServerSettings, next.SentinelSettings
+	spec.Retired, r.Values = nil, (&State{Spec: *spec}).Known(f).Values
+	return []string{"the hosts and settings of the file"}
+}
+
+func changeHosts(f *deployfile.File, s *State, spec *bundle.Spec, r *Record) (changes []string) {
+	spec.Hosts, spec.Retired, r.Rezone = slices.Clone(spec.Hosts), slices.Clone(spec.Retired), slices.Clone(r.Rezone)
+	for _, h := range s.Spec.Hosts {
+		if !slices.ContainsFunc(f.Hosts, func(other deployfile.Host) bool { return other.Name == h.Name }) {
+			_, changes = spec.Remove(h.Name), append(changes, "remove "+h.Name) // it is a host
+		}
+	}
+	for _, h := range f.Hosts {
+		if i := slices.Index(spec.HostNames(), h.Name); i < 0 {
+			_, changes = spec.Add(bundle.Host{Name: h.Name, Zone: h.Zone, Witness: h.Witness}), append(changes, "add "+h.Name) // it is not a host
+		} else if spec.Hosts[i].Zone != h.Zone {
+			spec.Hosts[i].Zone, r.Rezone, changes = h.Zone, append(r.Rezone, h.Name), append(changes, fmt.Sprintf("zone %q for %s", h.Zone, h.Name))
+		}
+	}
+	if len(spec.Hosts) == len(s.Spec.Hosts) && r.Quorum == 0 {
+		return changes
+	}
+	// The quorum follows the majority, unless the operator has chosen one that the remaining sentinels can spare.
+	text, _ := s.liveValue(desired.Item{Kind: desired.KindSetting, Name: "quorum"})
+	live, _ := strconv.Atoi(text)
+	chosen, _ := strconv.Atoi(f.Set.Settings["quorum"])
+	if majority := len(spec.Hosts)/2 + 1; chosen > 0 || r.Quorum > 0 || live == 0 || live == len(s.Spec.Hosts)/2+1 || live > majority {
+		if r.Quorum = cmp.Or(chosen, majority); r.Quorum == live && s.Record.Quorum == 0 {
+			r.Quorum = 0
+		}
+	}
+	return changes
+}

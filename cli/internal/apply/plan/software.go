@@ -1,0 +1,172 @@
+package plan
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/vedette-ha/vedette/cli/internal/service"
+	"github.com/vedette-ha/vedette/internal/reference"
+	"github.com/vedette-ha/vedette/internal/text/bit"
+)
+
+// This file plans upgrades, and the other changes that need a restart.
+
+// IsOlder reports whether the release of version a precedes that of b. It is false if either is unknown.
+func IsOlder(a, b string) bool {
+	var x, y [3]int
+	_, errA := fmt.Sscanf(a, "%d.%d.%d", &x[0], &x[1], &x[2])
+	_, errB := fmt.Sscanf(b, "%d.%d.%d", &y[0], &y[1], &y[2])
+	return errA == nil && errB == nil && slices.Compare(x[:], y[:]) < 0
+}
+
+// firstHandover is the first release whose proxy keeps its connections across a restart.
+const firstHandover = "0.3.0"
+
+func (p *planner) needsSoftware(on Placement) bool {
+	h, want := p.s.Hosts[on.Name], p.g.Software
+	switch {
+	case h.Err != "" || on.Manual:
+		return false
+	case h.Binary == "" || !p.g.Upgrade:
+		return h.Binary == ""
+	case want.Package:
+		return h.Package != want.Version
+	}
+	return h.Digest != want.Digest
+}
+
+// deliver adds step as a delivery, if its host needs one.
+func (p *planner) deliver(step Step) {
+	name, want := step.On.Name, p.g.Software
+	h := p.s.Hosts[name]
+	if !p.needsSoftware(step.On) || p.delivered[h.Machine] {
+		return
+	}
+	switch {
+	case want.Arch != h.Arch:
+		p.refuse("%s is an %s host, but %s is for %s; name another binary or package in the file, or install Vedette there yourself", name, h.Arch, want.Path, want.Arch)
+	case want.Package && !h.Dpkg:
+		p.refuse("%s has no dpkg; name a binary in the file instead of the package", name)
+	case !want.Package && h.Package != "":
+		p.refuse("%s runs the Debian package, which a binary must not overwrite; add this to the file: package: PATH.deb", name)
+	case IsOlder(want.Version, h.Version) && want.Running:
+		p.refuse("%s runs Vedette %s, which is newer than this one; to downgrade, name the binary in the file", name, h.Version)
+	case IsOlder(want.Version, h.Version):
+		p.note("This is a downgrade. First stop using what %s lacks: see docs/reference/versions.md.", want.Version)
+	}
+	text := fmt.Sprintf("install the %s of Vedette %s", map[bool]string{true: "package", false: "binary"}[want.Package], want.Version)
+	if h.Version == want.Version && h.Package == "" {
+		text += ", replacing another build"
+	} else if h.Binary != "" {
+		text += ", replacing " + cmp.Or(h.Package, h.Version, "one that does not run")
+	}
+	step.Action, p.delivered[h.Machine] = Deliver, true
+	p.add(step, "%s", text)
+}
+
+// isStale reports whether a running process will not be of the host's binary.
+func (p *planner) isStale(on Placement, process string) bool {
+	u := p.s.Hosts[on.Name].Units[process]
+	return u.Running && (u.Stale != "" || p.needsSoftware(on))
+}
+
+// restartMembers completes one host before it touches the next, so that a bad version stops at the first.
+func (p *planner) restartMembers() {
+	begun := func(on Placement) bool { return p.hasUnit(on, func(u Unit) bool { return u.Stale != "" }) }
+	for _, on := range sorted(p.members(), func(on Placement) int { return 2*bit.Of(!begun(on)) + bit.Of(on.Name == p.master) }) {
+		if p.s.FormerName(on.Name) != "" {
+			continue
+		}
+		if begun(on) { // the installed binary may be why the deployment is unhealthy
+			p.deliver(Step{On: on})
+		} else {
+			p.deliver(Step{On: on, Vacates: on.Name})
+		}
+		if p.isStale(on, service.Server) {
+			p.failOver(on, on.Name)
+		}
+		rezones := p.rezone(on)
+		for _, process := range on.Processes() {
+			if p.isStale(on, process) && !(rezones && process == service.Sentinel) {
+				p.add(Step{Action: Restart, On: on, Process: process, Vacates: on.Name}, "restart the %s with the new binary", process)
+				p.note("Clients of port %d, and those without a proxy, reconnect when their host restarts.", p.spec.Ports.Proxy)
+			}
+		}
+	}
+}
+
+func (p *planner) rezone(on Placement) (planned bool) {
+	live, known := "", false
+	if p.s.Live != nil {
+		live, known = p.s.Live.Zones[on.Name]
+	}
+	differs := known && live != on.Zone
+	if slices.Contains(p.record.Rezone, on.Name) && !on.Manual || differs && p.g.Overwrite {
+		p.add(Step{Action: Rezone, On: on, Process: service.Sentinel, Vacates: on.Name}, "set the zone to %q, and restart the sentinel", on.Zone)
+		return true
+	}
+	if differs {
+		p.Drift = append(p.Drift, Drift{Item: "zone of " + on.Name, Live: &live, File: &on.Zone})
+	}
+	return false
+}
+
+// restartClient upgrades a proxy or the backup, which must not be newer than the data servers.
+func (p *planner) restartClient(on Placement) {
+	h, process, blocked := p.s.Hosts[on.Name], string(on.Role), p.membersLag()
+	if p.deliver(Step{On: on, Blocked: blocked}); !p.isStale(on, process) {
+		return
+	}
+	p.add(Step{Action: Restart, On: on, Process: process, Blocked: blocked}, "restart %s with the new binary", on.describe())
+	if blocked == "" {
+		p.current = append(p.current, on)
+	}
+	from, to := cmp.Or(h.Units[process].Stale, h.Version), p.nextVersion(on)
+	if on.Role == Proxy && (IsOlder(from, firstHandover) || IsOlder(to, from)) {
+		p.note("A proxy cannot hand its connections from %s to %s, so applications reconnect once, and may be refused for a moment.", from, to)
+	}
+}
+
+// membersLag returns why a member may keep its old version, or "".
+func (p *planner) membersLag() string {
+	for _, step := range p.Steps {
+		if step.Blocked != "" && step.On.Role == Member && slices.Contains([]Action{Check, Deliver, Restart}, step.Action) {
+			return step.Host + " must be upgraded first"
+		}
+	}
+	return ""
+}
+
+// update completes an upgrade to this release with its settings and users.
+func (p *planner) update() {
+	g := p.g
+	for _, on := range p.wanted {
+		if version := p.s.Hosts[on.Name].Version; !g.Upgrade && IsOlder(version, g.Version) {
+			p.note("Hosts run Vedette %s, and this is %s. To upgrade, name a package or a binary in the file, or add --upgrade.", version, g.Version)
+		}
+	}
+	switch {
+	case g.Upgrade && IsOlder(g.Version, g.Software.Version):
+		p.note("Run vedette apply with %s too, which adds the settings of that version.", g.Software.Version)
+	case p.spec.AppliedRevision == reference.Revision():
+	case g.Upgrade && !slices.ContainsFunc(p.members(), p.staysOlder):
+		p.add(Step{Action: Update, Blocked: cmp.Or(p.incomplete, p.membersLag())}, "add this version's settings and users, keeping those that you have chosen")
+		p.spec.Revision, p.spec.AppliedRevision = reference.Revision(), reference.Revision()
+	default:
+		p.note("An earlier version wrote this deployment. An upgrade, or vedette init --update, adds this version's settings.")
+	}
+	if len(g.File.Applications) > 0 && !p.spec.HasApplicationBundle() || g.File.Set.Backup != nil && !p.s.Spec.HasBackupUser() {
+		p.refuse("this deployment lacks the users for local proxies and backups; upgrade it first, and then add them to the file")
+	}
+}
+
+// staysOlder reports whether a host will run an earlier release than this program.
+func (p *planner) staysOlder(on Placement) bool { return IsOlder(p.nextVersion(on), p.g.Version) }
+
+func (p *planner) nextVersion(on Placement) string {
+	if p.needsSoftware(on) {
+		return p.g.Software.Version
+	}
+	return p.s.Hosts[on.Name].Version
+}

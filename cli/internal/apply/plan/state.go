@@ -1,0 +1,161 @@
+package plan
+
+import (
+	"slices"
+	"time"
+
+	"github.com/vedette-ha/vedette/cli/internal/deployfile"
+	"github.com/vedette-ha/vedette/cli/internal/service"
+	"github.com/vedette-ha/vedette/internal/desired"
+	"github.com/vedette-ha/vedette/internal/reference/bundle"
+)
+
+// Goal is what the operator asks for.
+type Goal struct {
+	File *deployfile.File
+	// Software is what a host without Vedette gets and, with Upgrade, every other host too.
+	Software Software
+	Upgrade  bool
+	Version  string // of this program, which knows the reference deployment of its own release
+
+	Renew      bool // issue new certificates
+	NewS3Keys  bool // the backup bundle gets other credentials
+	Rotation   Rotation
+	Overwrite  bool // replace values that were set outside the file
+	Force      bool // accept a deleted retention option, or lock out an application host that cannot be reached
+	SkipChecks bool // failed checks of a host are only notes
+
+	Uninstall, Purge bool
+}
+
+// Software is a binary or a Debian package on the operator's machine.
+type Software struct {
+	Path, Version, Arch string
+	Digest              string // SHA-256 of the file
+	Package             bool
+	Running             bool // it is this program, and not named in the file
+}
+
+// State is one observation of the deployment directory, the hosts and the running processes.
+type State struct {
+	Now             time.Time
+	Path            string // of the directory
+	New             bool   // the directory has yet to be created
+	Spec            bundle.Spec
+	Record          Record
+	Seeded          bool      // the bundles hold the data of a rebuild
+	ClientsReissued bool      // direct clients have certificates from the CA that a rotation introduces
+	ClientsExpire   time.Time // when their certificates expire
+
+	Hosts map[string]Host
+	Live  *Live // nil unless the sentinels name a master that responds
+}
+
+// Live is what the running processes report. Hosts appear by name.
+type Live struct {
+	Master   string
+	Formed   bool           // the sentinels have a Raft leader, and the master has replicas
+	Listed   []string       // the hosts of which the sentinels know a process
+	Up       map[string]int // how many of a host's processes they reach
+	Zones    map[string]string
+	Proxies  []string // addresses of the local proxies
+	Memory   int64    // used by the master, in bytes
+	Findings []string // those that make the deployment unhealthy
+	// Values holds the settings and users. One that is equivalent to the file's or the record's has that spelling.
+	Values map[desired.Item]string
+	Chosen []desired.Item // the items that an operator has set, and that the file could hold
+}
+
+// Role is what a bundle makes of a host.
+type Role string
+
+// The roles. One host may have all of them.
+const (
+	Member Role = "host" // a sentinel and, unless it is a witness, a data server
+	Proxy  Role = service.Proxy
+	Backup Role = service.Backup
+)
+
+// Placement is a role on a host.
+type Placement struct {
+	Role Role `json:"role"`
+	deployfile.Host
+}
+
+// Processes returns the roles of p's processes, in the order of their restart.
+func (p Placement) Processes() []string {
+	switch {
+	case p.Role != Member:
+		return []string{string(p.Role)}
+	case p.Witness:
+		return []string{service.Sentinel}
+	}
+	return []string{service.Sentinel, service.Server}
+}
+
+// In reports whether list has p's role on p's host.
+func (p Placement) In(list []Placement) bool { return slices.ContainsFunc(list, p.Is) }
+
+// Is reports whether p and q have the same role and host.
+func (p Placement) Is(q Placement) bool { return p.Role == q.Role && p.Name == q.Name }
+
+// Placements returns what a file asks for, members first.
+func Placements(f *deployfile.File) (list []Placement) {
+	for _, h := range f.Hosts {
+		list = append(list, Placement{Member, h})
+	}
+	for _, h := range f.Applications {
+		list = append(list, Placement{Proxy, h})
+	}
+	if b := f.Set.Backup; b != nil && b.Host.Name != "" {
+		list = append(list, Placement{Backup, b.Host})
+	}
+	return list
+}
+
+// Host is what is known about one host.
+type Host struct {
+	// Responding counts the data servers and sentinels that accept the directory's login under this name, and
+	// Serial is the oldest bundle that they have loaded. Both are known without ssh.
+	Responding, Serial int
+	Filtered           string // why the operator's machine cannot connect to it, if not for a closed port
+
+	Err string // why ssh failed. The rest is then zero
+	Survey
+}
+
+// Survey is what a host reports through ssh.
+type Survey struct {
+	Machine                 string // equal for two names of one machine
+	Arch                    string // as in GOARCH
+	Systemd, Dpkg           bool
+	Binary, Version, Digest string // Binary is the path that the units run, or ""
+	Package                 string // version of the Debian package, if Binary is part of it
+
+	Bundles    map[Role]Installed // of this deployment
+	Units      map[string]Unit    // by the role of the process; has those that vedette install has written
+	Configured bool               // it has a configuration file of a data server or a sentinel
+	HasData    bool               // their directories are not empty
+	Foreign    bool               // it is a member of another deployment
+	Stamp      Stamp
+
+	Skew, Fsync  time.Duration // Skew is the least by which its clock is ahead of the operator's
+	Memory, Disk int64         // total and free bytes
+	Listening    []int
+	Unreachable  map[string]string // why it cannot connect to a member
+}
+
+// Installed describes an installed bundle.
+type Installed struct {
+	Name    string // the member that it was issued for, or the name of a proxy or a backup
+	Serial  int    // of the certificate, which is installed last
+	Expires time.Time
+}
+
+// Unit is the state of a systemd unit.
+type Unit struct {
+	Running, Enabled bool
+	// Stale is the version of a process whose binary has been replaced since it started.
+	Stale string
+	Port  int // of a local proxy
+}

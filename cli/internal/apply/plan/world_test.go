@@ -1,0 +1,340 @@
+package plan
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/vedette-ha/vedette/cli/internal/deployfile"
+	"github.com/vedette-ha/vedette/cli/internal/service"
+	"github.com/vedette-ha/vedette/internal/desired"
+	"github.com/vedette-ha/vedette/internal/reference"
+	"github.com/vedette-ha/vedette/internal/reference/bundle"
+)
+
+// world models a directory, hosts and sentinels. It runs steps without the executor's health checks, so a
+// plan must be safe by its order alone.
+type world struct {
+	t        interface{ Fatalf(string, ...any) }
+	spec     bundle.Spec
+	record   Record
+	created  bool
+	reissued bool
+
+	machines map[string]*machine // by address
+	master   string
+	listed   []string // the Raft members
+	values   map[desired.Item]string
+	chosen   []desired.Item
+
+	ca        int                         // the generation before any rotation in progress
+	passwords map[bundle.RotationKind]int // likewise
+	formed    bool                        // the first installation is complete
+}
+
+type machine struct {
+	Survey
+	lost   bool
+	logins map[Role]credentials
+}
+
+// credentials are the generations of what a bundle holds.
+type credentials struct {
+	cert     int
+	trusts   []int
+	password int
+}
+
+var (
+	now    = time.Date(2027, 1, 1, 0, 0, 0, 0, time.UTC)
+	quorum = desired.Item{Kind: desired.KindSetting, Name: "quorum"}
+)
+
+func software(version string) Software {
+	return Software{Path: "vedette", Version: version, Digest: version, Arch: "amd64"}
+}
+
+func (w *world) goal(text string) *Goal {
+	f, err := deployfile.Parse([]byte(text), deployfile.Checks{})
+	if err != nil {
+		w.t.Fatalf("%v\n%s", err, text)
+	}
+	if w.machines == nil {
+		w.spec, w.machines, w.passwords = f.Spec(), map[string]*machine{}, map[bundle.RotationKind]int{}
+		w.spec.Revision, w.spec.AppliedRevision = reference.Revision(), reference.Revision()
+		w.spec.SentinelSettings = w.spec.WithWitnessDefault()
+	}
+	version := cmp.Or(f.Binary, "0.3.0")
+	return &Goal{File: f, Software: software(version), Upgrade: f.Binary != "", Version: version}
+}
+
+func (w *world) host(name string) *machine {
+	if w.machines[name] == nil {
+		w.machines[name] = &machine{logins: map[Role]credentials{},
+			Survey: Survey{Machine: name, Arch: "amd64", Systemd: true, Memory: 8 << 30, Disk: 1 << 40, Bundles: map[Role]Installed{}, Units: map[string]Unit{}}}
+	}
+	return w.machines[name]
+}
+
+// runs reports whether a process serves under the address name.
+func (w *world) runs(name, process string) bool {
+	m := w.host(name)
+	return !m.lost && m.Units[process].Running && m.Bundles[Member].Name == name
+}
+
+func (w *world) running(process string) []string {
+	return slices.DeleteFunc(slices.Clone(w.listed), func(name string) bool { return !w.runs(name, process) })
+}
+
+func (w *world) lose(name string) {
+	gone := w.host(name)
+	for address, m := range w.machines {
+		if m == gone {
+			w.machines[address] = &machine{lost: true}
+		}
+	}
+	if w.master == name {
+		w.master = w.running(service.Server)[0]
+	}
+}
+
+// observe passes the directory through JSON, as a new process would read it.
+func (w *world) observe(g *Goal) *State {
+	s := &State{Now: now, Path: "vedette-deploy", New: !w.created, ClientsReissued: w.reissued, Hosts: map[string]Host{}}
+	text, _ := json.Marshal([]any{w.spec, w.record})
+	if err := json.Unmarshal(text, &[]any{&s.Spec, &s.Record}); err != nil {
+		w.t.Fatalf("%v", err)
+	}
+	if w.master != "" && w.runs(w.master, service.Server) && len(w.running(service.Sentinel)) > 0 {
+		s.Live = &Live{Master: w.master, Formed: len(w.running(service.Sentinel)) > 1, Listed: w.listed, Values: w.values, Chosen: w.chosen}
+	}
+	for _, on := range s.Known(g.File).Placed {
+		h := Host{Survey: w.host(on.Name).Survey}
+		for _, process := range []string{service.Server, service.Sentinel} {
+			if w.runs(on.Name, process) {
+				h.Responding, h.Serial = h.Responding+1, h.Bundles[Member].Serial
+			}
+		}
+		if on.Manual {
+			h.Survey = Survey{}
+		} else if w.host(on.Name).lost {
+			h = Host{Err: "connection timed out"}
+		}
+		s.Hosts[on.Name] = h
+	}
+	return s
+}
+
+// run runs plans until one has no step that can run. If interrupt returns true before a part of a step, the
+// rest of that step is skipped. It returns the steps that were completed.
+func (w *world) run(g *Goal, interrupt func() bool) (done []Step) {
+	for range 500 {
+		s := w.observe(g)
+		p := Make(g, s)
+		step := p.Next()
+		if step == nil {
+			w.record = s.Known(g.File)
+			return done
+		}
+		if step.NeedsMaster() && s.Live == nil {
+			w.t.Fatalf("%v waits for a master that nothing starts", step)
+		}
+		w.record = s.Known(g.File)
+		for i, part := range append(w.parts(g, s, *step), func() { w.record.Complete(*step); done = append(done, *step) }) {
+			if i > 0 && interrupt != nil && interrupt() {
+				break
+			}
+			if part(); w.formed && !g.Uninstall {
+				w.checkQuorum(*step)
+				w.checkLogins(*step)
+			}
+		}
+	}
+	w.t.Fatalf("no convergence: %v", Make(g, w.observe(g)).Steps)
+	return nil
+}
+
+func (w *world) checkQuorum(step Step) {
+	sentinels := len(w.running(service.Sentinel))
+	needed, _ := strconv.Atoi(w.values[quorum])
+	copies := map[bool]int{false: 2, true: 1}[w.spec.Witnesses() > 0]
+	if 2*sentinels <= len(w.listed) || sentinels < needed || !w.runs(w.master, service.Server) || len(w.running(service.Server)) < copies {
+		w.t.Fatalf("%v leaves the sentinels %v of %v with quorum %d, and the servers %v with master %s", step, w.running(service.Sentinel), w.listed, needed, w.running(service.Server), w.master)
+	}
+}
+
+func passwordOf(role Role) bundle.RotationKind {
+	return map[bool]bundle.RotationKind{true: bundle.RotateAdmin, false: bundle.RotateInternal}[role == Member]
+}
+
+// checkLogins includes the application hosts that cannot be reached, since they may return.
+func (w *world) checkLogins(step Step) {
+	for name, m := range w.machines {
+		for role, own := range m.logins {
+			if role == Member && !w.runs(name, service.Sentinel) {
+				continue
+			}
+			if own.password < w.passwords[passwordOf(role)] {
+				w.t.Fatalf("%v revokes the password of the %s %s", step, role, name)
+			}
+			for _, member := range w.running(service.Sentinel) {
+				if peer := w.host(member).logins[Member]; !slices.Contains(peer.trusts, own.cert) || !slices.Contains(own.trusts, peer.cert) {
+					w.t.Fatalf("after %v, the %s %s (%v) and %s (%v) reject each other", step, role, name, own, member, peer)
+				}
+			}
+		}
+	}
+}
+
+func (w *world) installBundle(on Placement) {
+	m, c := w.host(on.Name), credentials{w.ca, []int{w.ca}, w.passwords[passwordOf(on.Role)]}
+	switch r := w.spec.Rotation; {
+	case m.Binary == "", on.Role == Member && (!slices.Contains(w.spec.HostNames(), on.Name) || cmp.Or(m.Bundles[Member].Name, on.Name) != on.Name):
+		w.t.Fatalf("vedette install fails on %s: %+v", on.Name, m)
+	case r == nil:
+	case r.Kind == bundle.RotateCA:
+		c.cert, c.trusts = w.ca+min(int(r.Step)-1, 1), []int{w.ca + int(r.Step)/3, w.ca + 1}
+	case r.Kind == passwordOf(on.Role) && r.Step == bundle.StepSwitch:
+		c.password++
+	}
+	m.logins[on.Role], m.Bundles[on.Role] = c, Installed{Name: on.Name, Serial: w.spec.Serial, Expires: now.AddDate(2, 0, 0)}
+	if on.Role != Member {
+		return
+	}
+	if m.Configured = true; w.master == "" {
+		w.master, w.values = on.Name, deployfile.FromSpec(&w.spec).Set.Values()
+		if w.values[quorum] = fmt.Sprint(len(w.spec.Hosts)/2 + 1); on.Name != w.spec.DataHosts()[0].Name {
+			w.t.Fatalf("%s is installed before the initial master", on.Name)
+		}
+	}
+}
+
+// parts returns the effects of a step, between which it can be interrupted.
+func (w *world) parts(g *Goal, s *State, step Step) (parts []func()) {
+	on, m := step.On, w.host(step.Host)
+	then := func(part func()) { parts = append(parts, part) }
+	each := func(do func(process string)) {
+		for _, process := range on.Processes() {
+			if cmp.Or(step.Process, process) == process {
+				then(func() { do(process) })
+			}
+		}
+	}
+	start := func(process string) {
+		m.Units[process] = Unit{Running: true, Enabled: true, Stale: m.Units[process].Stale}
+		if process == service.Sentinel && !slices.Contains(w.listed, on.Name) {
+			w.listed = append(w.listed, on.Name)
+		}
+	}
+	stop := func(process string) { m.Units[process] = Unit{} }
+	switch step.Action {
+	case Install, Start, Refresh:
+		if then(func() { w.installBundle(on) }); step.Action != Refresh {
+			each(start)
+		}
+	case Deliver:
+		then(func() {
+			for process, u := range m.Units {
+				if u.Stale = cmp.Or(u.Stale, m.Version); !u.Running || u.Stale == g.Software.Version {
+					u.Stale = ""
+				}
+				m.Units[process] = u
+			}
+			m.Binary, m.Version, m.Digest = "vedette", g.Software.Version, g.Software.Digest
+		})
+	case Restart, Rezone:
+		if on.Role != Member {
+			then(func() { w.installBundle(on) })
+		}
+		each(stop)
+		each(start)
+	case Stop:
+		each(stop)
+	case Uninstall:
+		each(func(process string) { delete(m.Units, process); delete(m.logins, on.Role) })
+		if g.Purge {
+			then(func() { delete(m.Bundles, on.Role) })
+		}
+	case Reset:
+		then(func() { m.Configured = false })
+		then(func() { m.Bundles[Member] = Installed{Name: on.Name} })
+	case Save:
+		spec, record, _ := Target(g, s)
+		then(func() { w.record, g.Renew = record, false })
+		then(func() { spec.Serial++; w.spec, w.created = spec, true })
+	default:
+		then(func() { w.changeDeployment(g, step) })
+	}
+	return parts
+}
+
+func (w *world) changeDeployment(g *Goal, step Step) {
+	switch r := w.spec.Rotation; step.Action {
+	case FailOver:
+		w.master = slices.DeleteFunc(w.running(service.Server), func(name string) bool { return name == w.master })[0]
+	case Forget:
+		if step.On.Role != Member {
+			delete(w.host(step.Host).logins, step.On.Role)
+		} else if w.listed = slices.DeleteFunc(w.listed, func(name string) bool { return name == step.Host }); w.runs(step.Host, service.Server) {
+			w.t.Fatalf("%v, but it is running", step)
+		}
+	case Configure, SetQuorum:
+		maps.Copy(w.values, step.Values)
+	case Update:
+		w.spec.Revision, w.spec.AppliedRevision = reference.Revision(), reference.Revision()
+	case ReissueClients:
+		w.reissued = true
+	case BeginRotation, AdvanceRotation:
+		w.spec.Serial++
+		w.spec.Rotation = &bundle.Rotation{Kind: g.Rotation.Kind, Step: cmp.Or(r, new(bundle.Rotation)).Step + 1, Serial: w.spec.Serial}
+	case EndRotation:
+		if w.passwords[r.Kind]++; r.Kind == bundle.RotateCA {
+			w.ca++
+		}
+		w.spec.Rotation, w.reissued = nil, false
+	}
+}
+
+// install applies a first file.
+func (w *world) install(text string, interrupt func() bool) {
+	w.run(w.goal(text), interrupt)
+	w.spec.MarkRunning()
+	w.formed = true
+}
+
+// checkReached compares the hosts with the goal, without the planner's help.
+func (w *world) checkReached(g *Goal) {
+	var want, got []string
+	for _, on := range Placements(g.File) {
+		m := w.host(on.Name)
+		for _, process := range on.Processes() {
+			want = append(want, m.Machine+" "+process)
+		}
+		if g.Upgrade && m.Version != g.Software.Version || m.Bundles[on.Role].Serial < w.record.Required || on.Role == Member && !slices.Contains(w.listed, on.Name) {
+			w.t.Fatalf("%s is not up to date: %+v", on.Name, m)
+		}
+	}
+	for _, m := range w.machines {
+		for process, u := range m.Units {
+			if u.Running {
+				got = append(got, m.Machine+" "+process+u.Stale)
+			}
+		}
+	}
+	slices.Sort(got)
+	if slices.Sort(want); !slices.Equal(slices.Compact(got), want) || len(w.listed) != len(g.File.Hosts) || w.values[quorum] != fmt.Sprint(len(w.listed)/2+1) {
+		w.t.Fatalf("running %q with the members %v and quorum %s; want %q\n%+v", got, w.listed, w.values[quorum], want, Make(g, w.observe(g)))
+	}
+	for item, value := range g.File.Set.Values() {
+		if w.values[item] != value {
+			w.t.Fatalf("%v is %q, want %q", item, w.values[item], value)
+		}
+	}
+	if p := Make(g, w.observe(g)); len(p.Steps)+len(p.Refusals)+len(p.Drift) > 0 || p.Down || g.Rotation.End && w.spec.Rotation != nil {
+		w.t.Fatalf("a second run has the plan %+v", p)
+	}
+}

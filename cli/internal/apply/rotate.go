@@ -1,0 +1,77 @@
+package apply
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/vedette-ha/vedette/cli/internal/apply/plan"
+	"github.com/vedette-ha/vedette/cli/internal/deployfile"
+	"github.com/vedette-ha/vedette/cli/internal/rotate"
+	"github.com/vedette-ha/vedette/internal/reference/bundle"
+)
+
+func rotationStep(ctx context.Context, r *rotate.Rotator, step plan.Step) error {
+	return map[plan.Action]func(context.Context) error{
+		plan.BeginRotation: r.Begin, plan.ReissueClients: r.ReissueClients, plan.AdvanceRotation: r.Advance, plan.EndRotation: r.End,
+	}[step.Action](ctx)
+}
+
+// RotateOptions configure [Rotate].
+type RotateOptions struct {
+	rotate.Options
+	Step bundle.RotationStep // the step to reach
+	// Install, if set, installs a member's bundle.
+	Install func(ctx context.Context, host string) error
+}
+
+// Rotate is the front end for `vedette rotate`, which has no file and needs no ssh. It runs only the rotation's
+// part of a plan, and returns what has yet to receive the step that it has reached.
+func Rotate(ctx context.Context, d *bundle.Directory, o RotateOptions) (lagging rotate.Lagging, err error) {
+	r, err := rotate.Open(ctx, d, o.Options)
+	if err != nil {
+		return lagging, err
+	}
+	defer r.Close()
+	if d.Spec.Rotation != nil { // an interrupted run may not have written all bundles
+		if err := d.Save(time.Now(), false); err != nil {
+			return lagging, err
+		}
+	}
+	goal := plan.Goal{File: &deployfile.File{}, Rotation: plan.Rotation{Kind: o.Kind, Step: o.Step, End: o.Step == bundle.StepRevoke}}
+	var members []deployfile.Host
+	if o.Install != nil {
+		members = deployfile.FromSpec(&d.Spec).Hosts
+	}
+	goal.File.Hosts = slices.Clone(members)
+	advanced := false
+	err = converge(ctx, func(ctx context.Context) (*plan.Step, error) {
+		serials, err := r.HostSerials(ctx)
+		if err == nil && d.Spec.Rotation != nil {
+			lagging, err = r.Lagging(ctx)
+		}
+		s := plan.State{Spec: d.Spec, Hosts: map[string]plan.Host{}}
+		for name, serial := range serials {
+			s.Hosts[name] = plan.Host{Survey: plan.Survey{Bundles: map[plan.Role]plan.Installed{plan.Member: {Name: name, Serial: serial}}}}
+		}
+		p := plan.Rotate(&goal, &s)
+		if step := p.Next(); step != nil && step.Action == plan.EndRotation && advanced && r.Blocks(lagging) {
+			return nil, err // the operator has yet to install the bundles that were just written
+		}
+		return p.Next(), err
+	}, func(ctx context.Context, step plan.Step) error {
+		if step.Action != plan.Refresh {
+			advanced, goal.File.Hosts = true, slices.Clone(members)
+			return rotationStep(ctx, r, step)
+		}
+		o.Progress("Installing the bundle of " + step.Host + ".")
+		if err := o.Install(ctx, step.Host); err != nil {
+			return fmt.Errorf("install the bundle of %s: %w", step.Host, err)
+		}
+		// Once per step is enough: the command may return before the processes have loaded the bundle.
+		goal.File.Hosts = slices.DeleteFunc(goal.File.Hosts, func(h deployfile.Host) bool { return h.Name == step.Host })
+		return nil
+	})
+	return lagging, err
+}

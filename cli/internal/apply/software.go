@@ -1,0 +1,92 @@
+package apply
+
+import (
+	"context"
+	"crypto/sha256"
+	"debug/buildinfo"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"strings"
+
+	"github.com/vedette-ha/vedette/cli/internal/apply/plan"
+	"github.com/vedette-ha/vedette/cli/internal/service"
+	"github.com/vedette-ha/vedette/internal/platform/fscheck"
+)
+
+// This file identifies the binaries and packages that hosts get.
+
+func withDigest(s plan.Software) (plan.Software, error) {
+	f, err := os.Open(s.Path)
+	if err != nil {
+		return s, err
+	}
+	defer f.Close()
+	sum := sha256.New()
+	_, err = io.Copy(sum, f)
+	s.Digest = hex.EncodeToString(sum.Sum(nil))
+	return s, err
+}
+
+func platform(system, arch string) string { return strings.TrimPrefix(system+"/"+arch, "linux/") }
+
+// RunningSoftware describes this program.
+func RunningSoftware(version string) (plan.Software, error) {
+	path, err := os.Executable()
+	if err != nil {
+		return plan.Software{}, err
+	}
+	return withDigest(plan.Software{Path: path, Version: version, Arch: platform(runtime.GOOS, runtime.GOARCH), Running: true})
+}
+
+// Binary describes a binary. It runs the file to learn its version, but only if that is a build of Vedette.
+func Binary(ctx context.Context, path string) (plan.Software, error) {
+	s, err := withDigest(plan.Software{Path: path})
+	if err != nil {
+		return s, err
+	}
+	build, err := buildinfo.ReadFile(path)
+	if err != nil || build.Path != "github.com/vedette-ha/vedette" {
+		return s, fmt.Errorf("%s is not a Vedette binary; a .deb file belongs under the key package", path)
+	}
+	settings := map[string]string{}
+	for _, setting := range build.Settings {
+		settings[setting.Key] = setting.Value
+	}
+	if s.Arch, s.Version = platform(settings["GOOS"], settings["GOARCH"]), "from "+path; s.Arch != platform(runtime.GOOS, runtime.GOARCH) {
+		return s, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, scriptTimeout)
+	defer cancel()
+	out, err := service.Run(ctx, fscheck.Abs(path), "version")
+	if err == nil {
+		_, err = fmt.Sscanf(out, "vedette %s", &s.Version)
+	}
+	if err != nil {
+		return s, fmt.Errorf("%s does not run: %w", path, err)
+	}
+	return s, nil
+}
+
+// Package describes a Debian package. On a machine without dpkg, it relies on the file's name.
+func Package(ctx context.Context, path string) (plan.Software, error) {
+	s, err := withDigest(plan.Software{Path: path, Package: true})
+	if err != nil {
+		return s, err
+	}
+	name, err := service.Run(ctx, "dpkg-deb", "--show", "--showformat", "${Package}_${Version}_${Architecture}", fscheck.Abs(path))
+	if errors.Is(err, exec.ErrNotFound) {
+		name, err = strings.TrimSuffix(filepath.Base(path), ".deb"), nil
+	}
+	parts := strings.Split(name, "_")
+	if err != nil || len(parts) != 3 || parts[0] != "vedette" {
+		return s, fmt.Errorf("%s is not a Debian package of Vedette, such as vedette_VERSION_amd64.deb", path)
+	}
+	s.Version, s.Arch = parts[1], parts[2]
+	return s, nil
+}

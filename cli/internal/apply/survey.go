@@ -1,0 +1,102 @@
+package apply
+
+import (
+	"cmp"
+	"context"
+	"crypto/x509"
+	_ "embed"
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/vedette-ha/vedette/cli/internal/apply/plan"
+	"github.com/vedette-ha/vedette/cli/internal/deployfile"
+	"github.com/vedette-ha/vedette/internal/info"
+	"github.com/vedette-ha/vedette/internal/reference/ca"
+)
+
+//go:embed survey.sh
+var surveyScript string
+
+// scriptTimeout limits a script that waits for nothing.
+const scriptTimeout = 2 * time.Minute
+
+// survey describes a host. With checks, it also measures its disk and tries its connections to the members.
+func (e *executor) survey(ctx context.Context, h deployfile.Host, checks bool) (s plan.Survey, err error) {
+	args := []string{e.dir.Spec.ID, "", ""}
+	if e.Upgrade && !e.Software.Package {
+		args[1] = "digest"
+	}
+	if ports := e.File.PortsOr(e.dir.Spec.Ports); checks {
+		args[2] = "checks"
+		for _, member := range e.File.Hosts {
+			if args = append(args, fmt.Sprint(member.Name, "/", ports.Sentinel)); !member.Witness {
+				args = append(args, fmt.Sprint(member.Name, "/", ports.Server))
+			}
+		}
+	}
+	ctx, cancel := context.WithTimeoutCause(ctx, scriptTimeout, errors.New("the host did not reply in time"))
+	defer cancel()
+	s = plan.Survey{Bundles: map[plan.Role]plan.Installed{}, Units: map[string]plan.Unit{}, Unreachable: map[string]string{}}
+	began := time.Now()
+	err = e.sshTo(h).Run(ctx, nil, func(line string) { readFact(&s, line, began, time.Now()) }, surveyScript, args...)
+	if err == nil && s.Machine == "" {
+		err = errors.New("ssh logs in, but does not run commands")
+	}
+	return s, err
+}
+
+// readFact adds a line of survey.sh to s. The host wrote it between the two times. Other lines may come from a
+// login script.
+func readFact(s *plan.Survey, line string, earliest, latest time.Time) {
+	key, value, _ := strings.Cut(line, " ")
+	first, rest, _ := strings.Cut(value, " ")
+	if text := map[string]*string{"machine": &s.Machine, "binary": &s.Binary, "version": &s.Version, "digest": &s.Digest}[key]; text != nil {
+		*text = value
+	}
+	if flag := map[string]*bool{"systemd": &s.Systemd, "dpkg": &s.Dpkg, "configured": &s.Configured, "foreign": &s.Foreign, "data": &s.HasData}[line]; flag != nil {
+		*flag = true
+	}
+	switch key {
+	case "clock":
+		at := time.Unix(0, info.Int(value, latest.UnixNano()))
+		s.Skew = max(at.Sub(latest), 0) + min(at.Sub(earliest), 0)
+	case "arch":
+		s.Arch = cmp.Or(map[string]string{"x86_64": "amd64", "aarch64": "arm64"}[value], value)
+	case "package":
+		if rest != "config-files" && rest != "not-installed" {
+			s.Package = strings.TrimSuffix(value, " installed") // any other status differs from every version
+		}
+	case "unit":
+		fields := info.Map(strings.NewReplacer(" ", "\r\n", "=", ":").Replace(rest))
+		s.Units[first] = plan.Unit{Running: info.Int(fields["MainPID"], 0) > 0, Enabled: fields["UnitFileState"] == "enabled", Stale: fields["Stale"], Port: int(info.Int(fields["Port"], 0))}
+	case "bundle":
+		name, encoded, _ := strings.Cut(rest, " ")
+		b := plan.Installed{Name: name}
+		der, _ := base64.StdEncoding.DecodeString(encoded) // an installation may have stopped before the certificate
+		if c, err := x509.ParseCertificate(der); err == nil {
+			b.Serial, b.Expires = ca.BundleSerial(c), c.NotAfter
+		}
+		s.Bundles[plan.Role(first)] = b
+	case "stamp":
+		_ = json.Unmarshal([]byte(value), &s.Stamp) // it is empty before the first change
+	case "disk":
+		s.Disk = info.Int(value, 0) << 10
+	case "memory":
+		s.Memory = info.Int(value, 0) << 10
+	case "fsync":
+		seconds, _ := strconv.ParseFloat(value, 64)
+		s.Fsync = time.Duration(seconds * float64(time.Second))
+	case "listening":
+		port, _ := strconv.ParseUint(value, 16, 16)
+		s.Listening = append(s.Listening, int(port))
+	case "connect":
+		if host, port, _ := strings.Cut(first, "/"); rest != "Connection refused" { // it may not be installed yet
+			s.Unreachable[host] = "port " + port + ": " + rest
+		}
+	}
+}

@@ -1,0 +1,87 @@
+# Describes this host for survey.go, a fact per line. The host may not have Vedette yet.
+# Arguments: the deployment's ID; "digest" or ""; "checks" or ""; and HOST/PORT for each address to try.
+set +e
+id=$1 digest=$2 checks=$3
+shift 3
+echo "clock $(date +%s%N)"
+read -r boot </proc/sys/kernel/random/boot_id # containers share it, and clones their machine ID
+read -r machine </etc/machine-id
+read -r name </proc/sys/kernel/hostname
+echo "machine $boot $machine $name"
+echo "arch $(uname -m)"
+[ -d /run/systemd/system ] && echo systemd
+command -v dpkg >/dev/null && echo dpkg
+
+version() { # BINARY
+	set -- $("$1" version)
+	version=$2
+}
+for binary in $(grep -Ehos "/usr/(local/)?bin/vedette" /etc/systemd/system/vedette-*.service) /usr/local/bin/vedette /usr/bin/vedette ""; do
+	[ -e "$binary" ] && break
+done
+if [ "$binary" ]; then
+	echo "binary $binary"
+	version "$binary"
+	echo "version $version"
+	[ "$digest" ] && echo "digest $(sha256sum <$binary | cut -d " " -f 1)"
+	[ $binary -ef /usr/bin/vedette ] && echo "package $(dpkg-query -Wf '${Version} ${db:Status-Status}' vedette)"
+fi
+
+unit() { # ROLE UNIT
+	file=/etc/systemd/system/$2.service
+	[ -e "$file" ] || return
+	state=$(systemctl show --property MainPID,UnitFileState "$2")
+	pid=${state#*MainPID=}
+	pid=${pid%%[!0-9]*}
+	exe=/proc/$pid/exe stale= port=
+	if [ -d "/proc/$pid" ] && ! [ -e "$exe" ]; then # root lacks CAP_SYS_PTRACE
+		[ "$(stat -Lc %Z "$binary")" -gt "$(date -d "$(TZ=UTC systemctl show --value --property ExecMainStartTimestamp "$2")" +%s)" ] && stale=unknown
+	elif [ -e "$exe" ] && ! [ "$exe" -ef "$binary" ] && ! cmp -s "$exe" "$binary"; then
+		version "$exe"
+		stale=${version:-unknown}
+	fi
+	[ "$1" = proxy ] && port=$(sed -En "s/^ExecStart=.* --port[ =]([0-9]+).*/\1/p" "$file")
+	echo "unit $1" $state "Stale=$stale Port=$port"
+}
+bundle() { # ROLE NAME MANIFEST CERTIFICATE
+	[ -e "$3" ] && grep -qs "\"id\": \"$id\"" "$3" || return
+	echo "bundle $1 $2 $(awk '/END CERTIFICATE/ {exit} inside {printf "%s", $0} /BEGIN CERTIFICATE/ {inside = 1}' "$4")"
+	installed=yes
+}
+manifest=/etc/vedette/bundle.json installed=
+if [ -e $manifest ] && bundle host "$(sed -En 's/^  "host": "(.*)".*/\1/p' $manifest)" $manifest /etc/vedette/tls/host.pem; then
+	unit server vedette-server
+	unit sentinel vedette-sentinel
+	[ -e /var/lib/vedette/server.conf ] || [ -e /var/lib/vedette-sentinel/sentinel.conf ] && echo configured
+	echo "stamp $(cat /etc/vedette/applied.json)"
+elif [ -e $manifest ]; then
+	echo foreign
+fi
+for dir in /etc/vedette-proxy/*; do
+	bundle proxy "${dir##*/}" "$dir/application.json" "$dir/tls/proxy.pem" && unit proxy "vedette-proxy-${dir##*/}"
+done
+for dir in /etc/vedette-backup/*; do
+	bundle backup "${dir##*/}" "$dir/backup.json" "$dir/tls/backup.pem" && unit backup "vedette-backup-${dir##*/}"
+done
+
+for file in /var/lib/vedette/* /var/lib/vedette-sentinel/*; do
+	[ -e "$file" ] && [ "${file##*/}" != lost+found ] && echo data
+done
+data=/var/lib/vedette/
+[ -d $data ] || data=/var/lib
+df -Pk $data | awk 'NR == 2 {print "disk", $4}'
+awk '/^MemTotal:/ {print "memory", $2} $4 == "0A" {sub(/.*:/, "", $2); print "listening", $2}' /proc/meminfo /proc/net/tcp*
+[ "$checks" ] || exit 0
+
+if file=$(mktemp $data/.vedette-fsync.XXXXXX); then
+	exec 3>"$file"
+	rm "$file"
+	echo "fsync $(dd if=/dev/zero of=/dev/fd/3 bs=4096 count=10 oflag=dsync 2>&1 | awk '/copied/ {print $(NF-3) / 10}')"
+fi
+[ "$installed" ] || ! command -v bash >/dev/null || for address; do
+	{
+		reason=$(timeout 5 bash -c 'exec 3<>"/dev/tcp/$0"' "$address" 2>&1) ||
+			echo "connect $address $(echo "${reason:-timed out}" | sed "s/.*: //; q")"
+	} &
+done
+wait

@@ -1,0 +1,184 @@
+// Package deployfile reads and writes vedette.yaml, in which an operator describes a deployment. It performs
+// no I/O, and the file holds no secret.
+//
+// keys.go lists the keys once, for both the parser and the JSON Schema.
+package deployfile
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/vedette-ha/vedette/internal/desired"
+	"github.com/vedette-ha/vedette/internal/reference/bundle"
+	"github.com/vedette-ha/vedette/internal/text/conf"
+)
+
+// The default names of the file, and of the deployment directory beside it.
+const (
+	Name             = "vedette.yaml"
+	DefaultDirectory = "vedette-deploy"
+)
+
+// File is the content of vedette.yaml. Paths are relative to the file. A zero port, lifetime or set name
+// means the value that the deployment has, or else the default.
+type File struct {
+	Directory       string
+	Hosts           []Host // data hosts and witnesses
+	Applications    []Host
+	SSH             SSH
+	Binary, Package string
+	Ports           bundle.Ports
+	ValidForDays    int
+	Names           []string // added to the hosts' certificates
+	Set             Set      // the syntax allows several, but a deployment has one
+}
+
+// SSH overrides the user's ssh configuration for all hosts.
+type SSH struct {
+	User, Config string
+	Port         int
+}
+
+// Host is a host of any role. The deployment directory stores it, to reach the host after its line is deleted.
+type Host struct {
+	Name    string `json:"name"`
+	Zone    string `json:"-"`
+	Witness bool   `json:"witness,omitempty"`
+	NAT     bool   `json:"-"`
+	Port    int    `json:"-"`                // of a local proxy
+	SSH     string `json:"ssh,omitempty"`    // the destination, if it is not Name
+	Manual  bool   `json:"manual,omitempty"` // it has no ssh, so the operator installs its bundles
+}
+
+// Set is a replica set.
+type Set struct {
+	Name     string
+	Settings map[string]string // of the data servers and the sentinels, by canonical name
+	Users    map[string]string // ACL rules
+	Backup   *Backup
+}
+
+// Backup says how a set is backed up.
+type Backup struct {
+	Host      Host // has no name if the operator installs the bundle
+	To        string
+	Encrypted bool
+	Options   map[string]string // flags of vedette backup run; spaces separate the values of a repeated one
+}
+
+// Values returns the settings and the users' rules.
+func (s *Set) Values() map[desired.Item]string {
+	values := map[desired.Item]string{}
+	for name, value := range s.Settings {
+		values[desired.Item{Kind: desired.KindSetting, Name: name}] = value
+	}
+	for name, rules := range s.Users {
+		values[desired.Item{Kind: desired.KindUser, Name: name}] = rules
+	}
+	return values
+}
+
+// Spec returns the description of a new deployment, without its backup.
+func (f *File) Spec() bundle.Spec {
+	s := bundle.DefaultSpec()
+	s.Master, s.ValidForDays, s.Names, s.Ports = cmp.Or(f.Set.Name, s.Master), cmp.Or(f.ValidForDays, s.ValidForDays), f.Names, f.PortsOr(s.Ports)
+	for _, h := range f.Hosts {
+		s.Hosts = append(s.Hosts, bundle.Host{Name: h.Name, Zone: h.Zone, Witness: h.Witness})
+	}
+	for _, name := range slices.Sorted(maps.Keys(f.Set.Settings)) {
+		switch value := conf.QuoteIfNeeded(f.Set.Settings[name]); {
+		case name == "quorum": // not a directive
+		case desired.IsMasterOption(name):
+			s.SentinelSettings = append(s.SentinelSettings, "sentinel "+name+" "+s.Master+" "+value)
+		default:
+			s.ServerSettings = append(s.ServerSettings, name+" "+value)
+		}
+	}
+	return s
+}
+
+// PortsOr returns the file's ports, completed from others.
+func (f *File) PortsOr(others bundle.Ports) bundle.Ports {
+	return bundle.Ports{Server: cmp.Or(f.Ports.Server, others.Server), Sentinel: cmp.Or(f.Ports.Sentinel, others.Sentinel),
+		Proxy: cmp.Or(f.Ports.Proxy, others.Proxy), Dashboard: cmp.Or(f.Ports.Dashboard, others.Dashboard)}
+}
+
+// FromSpec describes a deployment directory. Configuration lines that the file cannot hold stay in the directory.
+func FromSpec(s *bundle.Spec) *File {
+	f := &File{Ports: s.Ports, ValidForDays: s.ValidForDays, Names: s.Names,
+		Set: Set{Name: s.Master, Settings: map[string]string{}, Users: map[string]string{}, Backup: backupOf(s.Backup)}}
+	for _, h := range s.Hosts {
+		f.Hosts = append(f.Hosts, Host{Name: h.Name, Zone: h.Zone, Witness: h.Witness})
+	}
+	for _, line := range s.ServerSettings {
+		words, _ := conf.SplitArgs(line) // the directory has validated it
+		name, value := desired.CanonicalName(words[0]), strings.Join(words[1:], " ")
+		if (name == "save" || name == "client-output-buffer-limit") && value != "" { // their lines accumulate
+			value = strings.TrimSpace(f.Set.Settings[name] + " " + value)
+		}
+		if !desired.IsMasterOption(name) && CheckSetting(name, value) == nil {
+			f.Set.Settings[name] = value
+		}
+	}
+	for _, line := range s.SentinelSettings {
+		if words, _ := conf.SplitArgs(line); len(words) == 4 && desired.IsMasterOption(strings.ToLower(words[1])) {
+			f.Set.Settings[strings.ToLower(words[1])] = words[3]
+		}
+	}
+	return f
+}
+
+func backupOf(s *bundle.BackupSpec) *Backup {
+	if s == nil {
+		return nil
+	}
+	b := &Backup{To: s.Location, Encrypted: s.Encrypted, Options: map[string]string{}}
+	maps.Copy(b.Options, s.Store)
+	for i := 0; i < len(s.Options); i++ {
+		name, value, joined := strings.Cut(strings.TrimLeft(s.Options[i], "-"), "=")
+		if !joined && name != "no-stream" && i+1 < len(s.Options) {
+			i++
+			value = s.Options[i]
+		}
+		if name == "encrypt-to" {
+			value = strings.TrimSpace(b.Options[name] + " " + value)
+		}
+		if value != "false" {
+			b.Options[name] = cmp.Or(value, "true")
+		}
+	}
+	return b
+}
+
+// Describes reports whether b and s configure the same backups. Either may be nil.
+func (b *Backup) Describes(s *bundle.BackupSpec) bool {
+	if b == nil || s == nil {
+		return b == nil && s == nil
+	}
+	return b.To == s.Location && b.Encrypted == s.Encrypted && maps.Equal(b.Options, backupOf(s).Options)
+}
+
+// Spec returns the backup as the deployment directory stores it. b may be nil.
+func (b *Backup) Spec() *bundle.BackupSpec {
+	if b == nil {
+		return nil
+	}
+	s := &bundle.BackupSpec{Location: b.To, Encrypted: b.Encrypted, Store: map[string]string{}}
+	for _, name := range slices.Sorted(maps.Keys(b.Options)) {
+		switch value := b.Options[name]; {
+		case strings.HasPrefix(name, "s3-"):
+			s.Store[name] = value
+		case name == "no-stream":
+			s.Options = append(s.Options, "--"+name)
+		case name == "encrypt-to":
+			for key := range strings.FieldsSeq(value) {
+				s.Options = append(s.Options, "--"+name, key)
+			}
+		default:
+			s.Options = append(s.Options, "--"+name, value)
+		}
+	}
+	return s
+}

@@ -1,0 +1,309 @@
+package deployfile
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"path"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/vedette-ha/vedette/internal/desired"
+	"github.com/vedette-ha/vedette/internal/reference/bundle"
+)
+
+// Checks validate what only the processes' own parsers know. Each may be nil.
+type Checks struct {
+	MasterOption func(name, value string) error
+	User         func(name string, rules []string) error
+	Backup       func(*bundle.BackupSpec) error
+}
+
+type parser struct {
+	File
+	checks Checks
+}
+
+// Parse reads and validates a file. An error names its line.
+func Parse(text []byte, checks Checks) (*File, error) {
+	root, err := parseYAML(text)
+	if err != nil {
+		return nil, err
+	}
+	p := &parser{File{Set: Set{Settings: map[string]string{}, Users: map[string]string{}}}, checks}
+	if err := p.file().read(root.Content[0]); err != nil {
+		return nil, err
+	}
+	return &p.File, nil
+}
+
+func parseYAML(text []byte) (*yaml.Node, error) {
+	var root, second yaml.Node
+	d := yaml.NewDecoder(bytes.NewReader(text))
+	err := d.Decode(&root)
+	if errors.Is(err, io.EOF) {
+		return nil, errors.New("the file is empty; it needs at least: hosts: [HOST, HOST, HOST]")
+	}
+	for err == nil {
+		if err = d.Decode(&second); err == nil && !isEmpty(second.Content[0]) {
+			return nil, at(&second, errors.New("a second document begins here; a file describes one deployment"))
+		}
+	}
+	if errors.Is(err, io.EOF) {
+		return &root, nil
+	}
+	return nil, fmt.Errorf("%s (indent with spaces, save as UTF-8, and quote a value that begins with a symbol)", strings.TrimPrefix(err.Error(), "yaml: "))
+}
+
+// Schema returns the JSON Schema of the file.
+func Schema() []byte {
+	schema := new(parser).file().schema
+	schema["$schema"], schema["title"], schema["type"], schema["required"] = "http://json-schema.org/draft-07/schema#", Name, "object", []string{"hosts"}
+	text, _ := json.MarshalIndent(schema, "", "  ") // it consists of maps, lists and scalars
+	return append(text, '\n')
+}
+
+func (p *parser) file() shape {
+	return record(
+		field{"hosts", "The hosts that run a data server and a sentinel, as HOST or HOST@ZONE", p.members(false)},
+		field{"witnesses", "The hosts that run only a sentinel", p.members(true)},
+		field{"applications", "The hosts that run a local proxy", p.applications()},
+		field{"sets", "The replica set, under its master name", p.sets()},
+		field{"binary", "Path of the binary that all hosts must run", text(&p.Binary).then(p.checkSoftware)},
+		field{"package", "Path of the Debian package that all hosts must run", text(&p.Package).then(p.checkSoftware)},
+		field{"ssh", "Overrides your ssh configuration", record(
+			field{"user", "root, or a user with sudo that needs no password", text(&p.SSH.User).then(func() error { return checkDestination(p.SSH.User) })},
+			field{"port", "The port of sshd", port(&p.SSH.Port, 1)},
+			field{"config", "Path of an ssh configuration file", text(&p.SSH.Config)})},
+		field{"ports", "They cannot change after the installation", record(
+			field{"server", "Default: 6379", port(&p.Ports.Server, 1024)}, field{"sentinel", "Default: 26379", port(&p.Ports.Sentinel, 1024)},
+			field{"proxy", "Default: 6380", port(&p.Ports.Proxy, 1024)}, field{"dashboard", "Default: 8379", port(&p.Ports.Dashboard, 1024)})},
+		field{"certificates", "Changing this renews them", record(
+			field{"valid-for", "Their lifetime in days. Default: 730d", scalar(p.setLifetime)},
+			field{"names", "Additional names of the hosts, such as a load balancer's", list(scalar(p.addName))})},
+		field{"directory", "Path of the deployment directory, which holds the secrets. Default: " + DefaultDirectory, text(&p.Directory)},
+	).then(p.checkWhole)
+}
+
+func (p *parser) checkSoftware() error {
+	if p.Binary != "" && p.Package != "" {
+		return errors.New("give either binary or package")
+	}
+	return nil
+}
+
+func (p *parser) setLifetime(s string) (err error) {
+	if p.ValidForDays, err = strconv.Atoi(strings.TrimSuffix(s, "d")); err != nil || p.ValidForDays < 1 {
+		return fmt.Errorf("expected a number of days, such as 730d; got %q", s)
+	}
+	return nil
+}
+
+func (p *parser) addName(s string) error {
+	p.Names = append(p.Names, strings.ToLower(s))
+	_, err := bundle.ParseHost(s)
+	return err
+}
+
+func (p *parser) checkWhole() error {
+	if quorum, _ := strconv.Atoi(p.Set.Settings["quorum"]); quorum > len(p.Hosts) {
+		return fmt.Errorf("%d hosts cannot reach a quorum of %d", len(p.Hosts), quorum)
+	}
+	spec := p.Spec()
+	if err := spec.Validate(); err != nil {
+		return errors.New(strings.Replace(err.Error(), "a --witness, which runs", "listed under witnesses, and then runs", 1))
+	}
+	return nil
+}
+
+// destination matches what ssh cannot take for an option, and no ProxyCommand for shell syntax.
+var destination = regexp.MustCompile(`^[A-Za-z0-9_][A-Za-z0-9_.:@/-]*$`)
+
+func checkDestination(s string) error {
+	if !destination.MatchString(s) {
+		return fmt.Errorf("%q is not a user or a destination for ssh", s)
+	}
+	return nil
+}
+
+// host reads a name, or a record with the key host, into h.
+func host(h *Host, more ...field) shape {
+	name := scalar(func(s string) error {
+		parsed, err := bundle.ParseHost(s)
+		h.Name, h.Zone = parsed.Name, cmp.Or(parsed.Zone, h.Zone)
+		return err
+	})
+	long := record(append([]field{{"host", "Its name or IP address", name},
+		{"ssh", "Its destination for ssh, such as admin@203.0.113.7; or false, if you install its bundles yourself", scalar(func(s string) error {
+			if enabled, isBool := parseBool(s); isBool {
+				h.Manual = !enabled
+				return nil
+			}
+			h.SSH = s
+			return checkDestination(s)
+		})}}, more...)...)
+	long.schema["required"] = []string{"host"}
+	return shape{object{"anyOf": []any{object{"type": "string"}, long.schema}}, func(n *yaml.Node) error {
+		if *h = (Host{}); n.Kind != yaml.MappingNode {
+			return name.store(n)
+		}
+		if err := long.store(n); err != nil || h.Name != "" {
+			return err
+		}
+		return errors.New("the key host is missing")
+	}}
+}
+
+const sshUserHint = "what follows @ is a zone, and the user for ssh belongs in ssh: {user: NAME}"
+
+func addHost(hosts *[]Host, h Host) error {
+	switch {
+	case h.Name == "root" && h.Zone != "":
+		return errors.New(sshUserHint)
+	case !slices.ContainsFunc(*hosts, func(other Host) bool { return other.Name == h.Name }):
+		*hosts = append(*hosts, h)
+		return nil
+	case h.Zone != "":
+		return fmt.Errorf("the host %s is listed twice; %s", h.Name, sshUserHint)
+	}
+	return fmt.Errorf("the host %s is listed twice", h.Name)
+}
+
+func checkNoZone(h *Host) error {
+	if h.Zone != "" {
+		return errors.New("only hosts and witnesses have a zone; " + sshUserHint)
+	}
+	return nil
+}
+
+func (p *parser) members(witness bool) shape {
+	var h Host
+	return list(host(&h, field{"zone", "Its availability zone", text(&h.Zone).then(func() error { _, err := bundle.ParseHost("host@" + h.Zone); return err })},
+		field{"nat", "Its address reaches it through NAT", boolean(&h.NAT)},
+	).then(func() error { h.Witness = witness; return addHost(&p.Hosts, h) }))
+}
+
+func (p *parser) applications() shape {
+	var h Host
+	return list(host(&h, field{"port", "The loopback port of its proxy. Default: 6379", port(&h.Port, 1024)}).
+		then(func() error { return cmp.Or(checkNoZone(&h), addHost(&p.Applications, h)) }))
+}
+
+func (p *parser) sets() shape {
+	set := record(
+		field{"settings", "Directives of the data servers, and options of SENTINEL SET", p.settings()},
+		field{"users", "ACL rules by user name, without passwords", p.users()},
+		field{"backup", "Continuous backups", p.backup()})
+	return mapping(object{"additionalProperties": set.schema, "maxProperties": 1}, func(name string) (shape, error) {
+		switch {
+		case slices.Contains([]string{"settings", "users", "backup"}, name) && p.Set.Name != "":
+			return set, fmt.Errorf("indent %s below the name of the set", name)
+		case p.Set.Name != "":
+			return set, errors.New("a deployment has one set; give another its own file, directory and hosts")
+		}
+		p.Set.Name = name
+		return set, bundle.CheckProxyName(name)
+	})
+}
+
+func (p *parser) settings() shape {
+	names := object{}
+	for _, name := range settingNames() {
+		names[name] = true
+	}
+	return mapping(object{"properties": names, "additionalProperties": scalar(nil).schema}, func(key string) (shape, error) {
+		name := desired.CanonicalName(key)
+		if _, repeated := p.Set.Settings[name]; repeated {
+			return shape{}, fmt.Errorf("%s is given twice", name)
+		}
+		return scalar(func(value string) error {
+			// Tools that rewrite YAML turn yes into true.
+			if on, isBool := parseBool(value); isBool && p.checkSetting(name, value) != nil {
+				value = map[bool]string{true: "yes", false: "no"}[on]
+			}
+			p.Set.Settings[name] = value
+			return p.checkSetting(name, value)
+		}), nil
+	})
+}
+
+func (p *parser) checkSetting(name, value string) error {
+	if desired.IsMasterOption(name) && p.checks.MasterOption != nil {
+		return p.checks.MasterOption(name, value)
+	}
+	return CheckSetting(name, value)
+}
+
+func (p *parser) users() shape {
+	return mapping(object{"additionalProperties": list(scalar(nil)).schema}, func(name string) (shape, error) {
+		var rules []string
+		return list(scalar(func(s string) error { rules = append(rules, strings.Fields(s)...); return nil })).then(func() error {
+			p.Set.Users[name] = strings.Join(rules, " ")
+			if err := CheckUser(name, rules); err != nil || p.checks.User == nil {
+				return err
+			}
+			return p.checks.User(name, rules)
+		}), nil
+	})
+}
+
+func (p *parser) backup() shape {
+	b := &Backup{Encrypted: true, Options: map[string]string{}}
+	option := func(name, description string) field {
+		return field{name, description, scalar(func(s string) error {
+			b.Options[name] = strings.TrimSpace(b.Options[name] + " " + s)
+			if s == "" {
+				return errors.New("the value is empty")
+			}
+			return nil
+		})}
+	}
+	flag := func(name, description string) field {
+		var on bool
+		return field{name, description, boolean(&on).then(func() error {
+			if on {
+				b.Options[name] = "true"
+			}
+			return nil
+		})}
+	}
+	return record(
+		field{"host", "The host that takes the backups", host(&b.Host).then(func() error { return checkNoZone(&b.Host) })},
+		field{"to", "s3://bucket/prefix, or a directory of that host", text(&b.To)},
+		field{"encrypt", "Default: true", boolean(&b.Encrypted)},
+		field{"encrypt-to", "Further age public keys", list(option("encrypt-to", "").shape)},
+		option("every", "The period between full backups"), option("keep", "The period that stays restorable, such as 14d"),
+		option("keep-last", "The least number of backups"), option("keep-daily", "The daily backups to keep"),
+		option("keep-weekly", "The weekly backups to keep"), option("keep-monthly", "The monthly backups to keep"),
+		flag("no-stream", "Do not archive the writes between backups"),
+		option("wait", "See vedette backup run --help"), option("timeout", "See vedette backup run --help"),
+		option("s3-endpoint", "URL of an S3-compatible service"), option("s3-region", "The region of the bucket"),
+		option("s3-addressing", "How URLs name the bucket"), option("s3-sse", "Server-side encryption"), option("s3-sse-kms-key-id", "The KMS key"),
+		flag("s3-instance-metadata", "Get the credentials from the cloud's instance metadata service"),
+	).then(func() error { return p.setBackup(b) })
+}
+
+func (p *parser) setBackup(b *Backup) error {
+	switch {
+	case b.To == "":
+		return errors.New("the backup needs a location, such as to: s3://bucket/prefix")
+	case !b.Spec().IsDirectory():
+		b.To = strings.TrimRight(b.To, "/")
+	case len(b.Spec().Store) > 0:
+		return errors.New("the S3 options apply only to a location that starts with s3://")
+	default:
+		b.To = path.Clean(b.To)
+	}
+	p.Set.Backup = b
+	if err := b.Spec().Validate(); err != nil || p.checks.Backup == nil {
+		return err
+	}
+	return p.checks.Backup(b.Spec())
+}

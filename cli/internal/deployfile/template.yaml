@@ -1,0 +1,80 @@
+# yaml-language-server: $schema={{or .Directory "vedette-deploy"}}/vedette.schema.json
+#
+# Edit this file, and run `vedette apply`. It holds no secret, so it can live in git.
+{{- with .Directory}}
+
+# The private directory with the CA and the passwords.
+directory: {{quote .}}
+{{- end}}
+
+# Each runs a data server and a sentinel: HOST or HOST@ZONE.
+hosts:
+{{- range members false}}
+  - {{.}}
+{{- end}}
+{{- with members true}}
+
+# Each runs only a sentinel.
+witnesses:
+{{- range .}}
+  - {{.}}
+{{- end}}
+{{- end}}
+
+# Each gets a local proxy on 127.0.0.1:6379, which hides failovers.
+# applications: [app1.example.com, app2.example.com]
+
+# The version that all hosts run; change it to upgrade. Without either key,
+# hosts keep what they have, and new ones get the binary that runs apply.
+# package: vedette_VERSION_amd64.deb
+# binary: vedette
+
+# Your ssh configuration applies. A user other than root needs sudo without a password.
+# ssh: {user: root}
+{{- if ne .Ports defaults.Ports}}{{if .Ports.Server}}
+
+ports: {server: {{.Ports.Server}}, sentinel: {{.Ports.Sentinel}}, proxy: {{.Ports.Proxy}}, dashboard: {{.Ports.Dashboard}}}
+{{- end}}{{end}}
+
+certificates:
+  valid-for: {{or .ValidForDays defaults.ValidForDays}}d
+{{- with .Names}}
+  names:
+{{- range .}}
+    - {{quote .}}
+{{- end}}
+{{- end}}
+
+sets:
+  {{quote .Set.Name}}:
+    # Directives of the data servers, and options of the sentinels.
+    settings:
+{{- range $name, $value := .Set.Settings}}
+      {{$name}}: {{quote $value}}
+{{- else}}
+      # maxmemory: 4gb
+      # down-after-milliseconds: 3000
+{{- end}}
+
+    # ACL rules. A new user's password is written to the deployment directory.
+    users:
+{{- range $name, $rules := .Set.Users}}
+      {{quote $name}}: {{quote $rules}}
+{{- else}}
+      # reports: "+@read +@connection ~orders:*"
+{{- end}}
+
+    # Continuous backups, to S3 or to a directory of the backup host.
+{{- with .Set.Backup}}
+    backup:
+      {{if .Host.Name}}host: {{entry .Host}}{{else}}# host: backup1.example.com{{end}}
+      to: {{quote .To}}
+{{- if not .Encrypted}}
+      encrypt: false
+{{- end}}
+{{- range $name, $value := .Options}}
+      {{$name}}: {{quote $value}}
+{{- end}}
+{{- else}}
+    # backup: {host: backup1.example.com, to: s3://backups/orders, keep: 14d}
+{{- end}}
