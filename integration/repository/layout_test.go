@@ -147,7 +147,7 @@ func escapesConfinement(importer, imported string) bool {
 		"github.com/coreos/go-systemd/...":                 "./cli/internal/systemd ./internal/platform/fdstore",
 		"github.com/minio/...":                             "./backup/internal/objects",
 		"github.com/prometheus/...":                        "./internal/web",
-		"github.com/redis/go-redis/...":                    "./integration/bench",
+		"github.com/redis/go-redis/...":                    "./integration/bench ./integration/internal/hosts",
 		"github.com/tetratelabs/wazero/...":                "./server/wasm",
 		"github.com/tidwall/redcon":                        "./internal/netpoll ./cli/internal/dev",
 		"github.com/urfave/cli/...":                        "./cli",
