@@ -74,6 +74,8 @@ func TestErrorsNameTheLine(t *testing.T) {
 		{"sets:", "hosts: []\nsets:", `line 3: "hosts" is already given in line 1`},
 		{"sets:", "sets:\n  cache:", "line 5: a deployment has one set"},
 		{"s3://backups/orders", "backups", "line 7: the backup location must be"},
+		{"users: ", "users:\u00a0", "line 6: it has a no-break space"},
+		{"hosts:", "```yaml\nhosts:", "line 1: found"},
 		{"    users", "\tusers", "line 6"},
 	} {
 		_, err := Parse([]byte(strings.Replace(example, c[0], c[1], 1)), Checks{})

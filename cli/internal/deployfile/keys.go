@@ -44,7 +44,13 @@ func Parse(text []byte, checks Checks) (*File, error) {
 	return &p.File, nil
 }
 
+// pastedSpace matches a no-break space outside comments, which YAML takes for a letter.
+var pastedSpace = regexp.MustCompile(`(?m)^[^#\n]*\x{a0}`)
+
 func parseYAML(text []byte) (*yaml.Node, error) {
+	if i := pastedSpace.FindIndex(text); i != nil {
+		return nil, &Error{1 + bytes.Count(text[:i[1]], []byte("\n")), errors.New("it has a no-break space, as pasted text may; replace that with a plain space")}
+	}
 	var root, second yaml.Node
 	d := yaml.NewDecoder(bytes.NewReader(text))
 	err := d.Decode(&root)
@@ -59,7 +65,11 @@ func parseYAML(text []byte) (*yaml.Node, error) {
 	if errors.Is(err, io.EOF) {
 		return &root, nil
 	}
-	return nil, fmt.Errorf("%s (indent with spaces, save as UTF-8, and quote a value that begins with a symbol)", strings.TrimPrefix(err.Error(), "yaml: "))
+	reason := strings.TrimPrefix(err.Error(), "yaml: ")
+	if strings.HasPrefix(reason, "found ") || strings.HasPrefix(reason, "did not ") { // the library omits the first line's number
+		reason = "line 1: " + reason
+	}
+	return nil, fmt.Errorf("%s (indent with spaces, save as UTF-8, and quote a value that begins with a symbol)", reason)
 }
 
 // Schema returns the JSON Schema of the file.
