@@ -13,6 +13,7 @@ import (
 // result survives a crash of everything, and serves a local proxy through the loss of the master's host.
 func TestUpdateDeployment(t *testing.T) {
 	hosts.Need(t)
+	harness.NeedAllProcedures(t)
 	harness.Parallel(t)
 	old, f := harness.BuildRelease(t, harness.Revision0), hosts.New(t)
 	f.UseBinary(old)

@@ -65,7 +65,7 @@ func (w *fleetWriter) write(ctx context.Context, addr string, next *int) error {
 		w.mu.Lock()
 		w.acked = append(w.acked, *next)
 		w.mu.Unlock()
-		time.Sleep(10 * time.Millisecond)
+		time.Sleep(25 * time.Millisecond)
 	}
 }
 

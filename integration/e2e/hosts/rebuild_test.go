@@ -157,6 +157,7 @@ func checkOldHostIsLockedOut(f *hosts.Fleet, host string) {
 // A rebuild to an earlier time, with most keys missing, is no data loss; its hosts start in any order.
 func TestBackupHost(t *testing.T) {
 	hosts.Need(t)
+	harness.NeedAllProcedures(t)
 	harness.Parallel(t)
 	harness.Need(t, "jq")
 	f := hosts.Installed(t, "backup1")
@@ -187,6 +188,7 @@ func TestBackupHost(t *testing.T) {
 // host from before it. A backup without the permission to read the users succeeds with a warning.
 func TestRebuildFromPlainBackup(t *testing.T) {
 	hosts.Need(t)
+	harness.NeedAllProcedures(t)
 	harness.Parallel(t)
 	harness.Need(t, "jq")
 	harness.Need(t, "zstd")

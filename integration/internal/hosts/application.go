@@ -45,7 +45,7 @@ func (f *Fleet) StartApplication(host string) *Application {
 
 func (a *Application) write(ctx context.Context, client *redis.Client) error {
 	key := fmt.Sprint("count:", time.Now().UnixNano())
-	for pace := time.Tick(20 * time.Millisecond); ctx.Err() == nil; <-pace {
+	for pace := time.Tick(50 * time.Millisecond); ctx.Err() == nil; <-pace {
 		got, err := client.Incr(context.WithoutCancel(ctx), key).Result()
 		if want := a.count.Load() + 1; got != want || err != nil {
 			return fmt.Errorf("at %s, the application's INCR returned %d, %v; want %d", time.Now().Format(time.StampMilli), got, err, want)

@@ -46,12 +46,12 @@ func (f *Fleet) Boot(names ...string) {
 }
 
 // create creates a host's container. It is not privileged: /proc/sys and /sys stay read-only, and it sees
-// only its own cgroups. Data and binaries are on volumes, because a storage driver can be as slow as FUSE.
+// only its own cgroups. Its files are on volumes, because a storage driver can be as slow as FUSE.
 func (f *Fleet) create(h *host) error {
 	_, err := run("docker", "create", "--name", h.container, "--label", "vedette-fleet="+f.Dir, "--hostname", h.hostname(),
 		"--network", "none", "--env", "container=docker", "--cgroupns", "private", "--cgroup-parent", "/",
 		"--cap-add", "SYS_ADMIN", "--cap-add", "NET_ADMIN", "--cap-add", "SYS_PTRACE",
-		"--tmpfs", "/run", "--tmpfs", "/run/lock", "-v", "/var", "-v", "/usr/bin", "-v", "/usr/local",
+		"--tmpfs", "/run", "--tmpfs", "/run/lock", "-v", "/var", "-v", "/etc", "-v", strings.Replace(f.image, ":", "-", 1)+":/usr:ro",
 		"-v", f.Dir+"/.fleet/hosts:/etc/hosts:ro", "-v", f.Dir+"/.fleet/resolv.conf:/etc/resolv.conf:ro",
 		"-v", f.Dir+"/.fleet/key.pub:/etc/ssh/fleet.pub:ro", "-v", f.Share+":"+f.Share, f.image, "/boot.sh")
 	return err

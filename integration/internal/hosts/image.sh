@@ -40,6 +40,9 @@ configure() {
 	install /dev/stdin /boot.sh <<'END'
 #!/bin/sh
 for m in $(awk '$3 ~ /^cgroup/ {print $2}' /proc/mounts); do mount -o remount,bind,rw "$m"; done
+# All hosts share one read-only volume for /usr, and keep their changes in /var.
+mkdir -p /var/.usr/changes /var/.usr/work
+mount -t overlay -o lowerdir=/usr,upperdir=/var/.usr/changes,workdir=/var/.usr/work overlay /usr || exit
 mount --make-rshared /
 until grep -q eth0 /proc/net/route; do sleep 0.1; done
 exec /lib/systemd/systemd
@@ -55,4 +58,7 @@ if ! exists "$image"; then
 	docker commit "$container" "$image"
 	docker rm "$container"
 fi >&2
+# Docker fills the volume for /usr when it creates the first container with it.
+volume=${image/:/-}
+docker volume inspect "$volume" >/dev/null 2>&1 || docker run --rm --network none -v "$volume:/usr" "$image" true
 echo "$image"
