@@ -173,7 +173,8 @@ func (d *Directory) WriteFile(name string, contents []byte) error {
 	return writeFiles(d.Path, map[string][]byte{name: contents})
 }
 
-// IsCurrent reports whether the bundle at path is from the last Save, which may have been interrupted.
+// IsCurrent reports whether the bundle at path is from the last Save, which may have been interrupted, and has
+// the passwords that the operator may have written to the directory since.
 func (d *Directory) IsCurrent(path string) bool {
 	f, err := os.Open(path)
 	if err != nil {
@@ -182,7 +183,23 @@ func (d *Directory) IsCurrent(path string) bool {
 	defer f.Close()
 	a, _ := Read(f) // an invalid bundle has no manifest
 	var m ApplicationManifest
-	return json.Unmarshal(slices.Concat(a[ManifestFile], a[ApplicationManifestFile], a[BackupManifestFile]), &m) == nil && m.Serial == d.Spec.Serial
+	return json.Unmarshal(slices.Concat(a[ManifestFile], a[ApplicationManifestFile], a[BackupManifestFile]), &m) == nil && m.Serial == d.Spec.Serial &&
+		(d.hasSecrets(a) || d.HasSeed(d.Spec.DataHosts()[0].Name)) // Save would discard the data of a rebuild
+}
+
+// hasSecrets reports whether a has the password files and the configuration that d's secrets yield.
+func (d *Directory) hasSecrets(a Archive) bool {
+	for name, value := range d.Secrets {
+		if text, exists := a[string(name)]; exists && string(text) != value+"\n" {
+			return false
+		}
+	}
+	b, err := a.Host()
+	if err != nil { // a client's bundle has only the files
+		return true
+	}
+	server, sentinel := d.Spec.confs(b.Self(), d.Secrets)
+	return string(a[SentinelConf]) == sentinel && (b.Self().Witness || string(a[ServerConf]) == server)
 }
 
 // Access returns the administrator's access to the deployment, with a new certificate.
