@@ -144,10 +144,20 @@ func writeDeploymentFile(path string, d *bundle.Directory, f *deployfile.File) e
 	return cmp.Or(d.WriteFile(deployfile.SchemaFile, deployfile.Schema()), atomicfile.WriteBytes(path, atomicfile.Options{Perm: 0o644}, f.Text()))
 }
 
+// refersTo reports whether d is the directory of the file f, which was read from path.
+func refersTo(f *deployfile.File, path string, d *bundle.Directory) bool {
+	named, _ := os.Stat(cmp.Or(f.Directory, filepath.Join(filepath.Dir(path), deployfile.DefaultDirectory)))
+	own, _ := os.Stat(d.Path)
+	return os.SameFile(named, own) // false if either is missing
+}
+
 // amendDeploymentFile repeats a change of the directory in its file, if it has one.
 func amendDeploymentFile(std Streams, d *bundle.Directory, before *deployfile.File) {
 	path := fileOf(d.Path)
 	text, err := os.ReadFile(path)
+	if f, invalid := readDeploymentFile(path); invalid == nil && !refersTo(f, path, d) {
+		err = fmt.Errorf("%s is for another directory", path)
+	}
 	if errors.Is(err, fs.ErrNotExist) && !apply.WasApplied(d) {
 		return
 	}

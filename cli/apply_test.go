@@ -68,3 +68,22 @@ func TestApplyRefusesBadInput(t *testing.T) {
 	s.expect(1, "apply --finish", "name what to rotate")
 	s.expect(1, "apply other.yaml", "--file")
 }
+
+func TestInitAmendsOnlyItsOwnFile(t *testing.T) {
+	s := newApplySite(t)
+	text := s.read("vedette.yaml") + "directory: production\n"
+	s.write("vedette.yaml", text)
+	if s.expect(0, "init --add 127.0.3.4", "127.0.3.4"); s.read("vedette.yaml") != text {
+		t.Error("the file of another directory was changed")
+	}
+}
+
+// The hosts may have been purged one by one, or by a run that was interrupted after its last step.
+func TestPurgeOfErasedHostsAllowsAFirstInstallation(t *testing.T) {
+	s := newApplySite(t)
+	s.write("vedette-deploy/deployment.json", strings.ReplaceAll(s.read("vedette-deploy/deployment.json"), `"name": "127`, `"join": true, "name": "127`))
+	s.expect(1, "apply --dry-run", "uninstall --all-hosts --purge")
+	s.expect(1, "uninstall --all-hosts --purge", "not confirmed")
+	s.expect(0, "uninstall --all-hosts --purge --yes", "first installation")
+	s.expect(1, "apply --dry-run", "with vedette-deploy/bundles/127.0.3.1.tar")
+}

@@ -167,7 +167,8 @@ func (e *executor) plan(ctx context.Context) (p plan.Plan, err error) {
 		case len(p.Refusals) > 0:
 			return true, errors.New(strings.Join(p.Refusals, "\n"))
 		case p.Down && e.live == nil && !e.result.Changed:
-			return true, fmt.Errorf("%w\nIf all hosts are lost, rebuild the deployment from a backup with vedette init --rebuild", e.liveErr)
+			return true, fmt.Errorf("%w\nIf all hosts are lost, rebuild the deployment from a backup with vedette init --rebuild. "+
+				"To start again without any data, first run vedette uninstall --all-hosts --purge", e.liveErr)
 		case p.Down, e.state.Live == nil && step != nil && step.NeedsMaster():
 			return false, e.liveErr
 		}

@@ -97,11 +97,6 @@ func (e *executor) stampHosts(ctx context.Context) error {
 func (e *executor) finishRecord(ctx context.Context) error {
 	hosts, record := e.dir.Spec.Hosts, e.state.Known(e.File)
 	switch {
-	case e.Purge && e.result.Changed && len(e.result.Pending) == 0: // the next installation is a first one
-		for i := range hosts {
-			hosts[i].Join = false
-		}
-		return cmp.Or(writeRecord(e.dir, plan.Record{Stamp: record.Stamp}), e.dir.Save(time.Now(), false))
 	case !e.result.Changed:
 		return writeRecord(e.dir, record)
 	case e.state.Live != nil && e.state.Live.Formed && slices.ContainsFunc(hosts, func(h bundle.Host) bool { return !h.Join }):
@@ -111,6 +106,15 @@ func (e *executor) finishRecord(ctx context.Context) error {
 		}
 	}
 	return cmp.Or(writeRecord(e.dir, record), e.stampHosts(ctx))
+}
+
+// clear makes the next installation a first one.
+func (e *executor) clear() error {
+	for i := range e.dir.Spec.Hosts {
+		e.dir.Spec.Hosts[i].Join = false
+	}
+	e.state.Record = plan.Record{Stamp: e.state.Record.Stamp}
+	return e.dir.Save(time.Now(), false)
 }
 
 // catchUp makes an outdated directory the current one, which takes new bundles.

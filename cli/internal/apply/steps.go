@@ -50,6 +50,8 @@ func (e *executor) act(ctx context.Context, step plan.Step) error {
 		return e.update(ctx)
 	case plan.Configure, plan.SetQuorum:
 		return e.configure(ctx, step.Values)
+	case plan.Clear:
+		return e.clear()
 	case plan.Release:
 		return nil // it changes only the record
 	}

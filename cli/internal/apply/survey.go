@@ -55,7 +55,7 @@ func (e *executor) survey(ctx context.Context, h deployfile.Host, checks bool) (
 func readFact(s *plan.Survey, line string, earliest, latest time.Time) {
 	key, value, _ := strings.Cut(line, " ")
 	first, rest, _ := strings.Cut(value, " ")
-	if text := map[string]*string{"machine": &s.Machine, "binary": &s.Binary, "version": &s.Version, "digest": &s.Digest}[key]; text != nil {
+	if text := map[string]*string{"machine": &s.Machine, "binary": &s.Binary, "version": &s.Version, "digest": &s.Digest, "rebuild": &s.Rebuild}[key]; text != nil {
 		*text = value
 	}
 	if flag := map[string]*bool{"systemd": &s.Systemd, "dpkg": &s.Dpkg, "configured": &s.Configured, "foreign": &s.Foreign, "data": &s.HasData}[line]; flag != nil {

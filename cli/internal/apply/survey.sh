@@ -53,6 +53,7 @@ if [ -e $manifest ] && bundle host "$(sed -En 's/^  "host": "(.*)".*/\1/p' $mani
 	unit server vedette-server
 	unit sentinel vedette-sentinel
 	[ -e /var/lib/vedette/server.conf ] || [ -e /var/lib/vedette-sentinel/sentinel.conf ] && echo configured
+	sed -En 's/^  "rebuild": "(.*)".*/rebuild \1/p' $manifest
 	echo "stamp $(cat /etc/vedette/applied.json)"
 elif [ -e $manifest ]; then
 	echo foreign

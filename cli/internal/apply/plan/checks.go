@@ -43,6 +43,46 @@ func (p *planner) checkDirectory() {
 	}
 }
 
+// checkLockable refuses to change a running deployment without ssh to any member, since the members have the
+// locks and the stamps. A deployment whose file disables ssh for all of them has neither.
+func (p *planner) checkLockable() {
+	var failure string
+	for _, on := range membersOf(p.record.Placed) {
+		if h := p.s.Hosts[on.Name]; h.Bundles[Member].Name != "" {
+			return
+		} else if h.Err != "" && h.Responding > 0 {
+			failure = cmp.Or(failure, on.Name+": "+h.Err)
+		}
+	}
+	if failure != "" {
+		p.refuse("ssh reaches no host of the deployment, so another run or an outdated directory would go unnoticed. %s", failure)
+	}
+}
+
+// checkRebuild protects the hosts that a rebuild has replaced. They have the same deployment ID as the new ones.
+func (p *planner) checkRebuild() {
+	for _, on := range membersOf(p.record.Placed) {
+		switch h := p.s.Hosts[on.Name]; {
+		case h.Bundles[Member].Name == "" || h.Rebuild == p.s.Spec.Rebuild:
+		case on.In(p.wanted):
+			p.refuse("%s was installed before the deployment was rebuilt, and its data may be newer than the backup. To use it as a new host, stop its services and move %s, %s and %s away",
+				on.Name, bundle.ConfigDir, bundle.ServerDir, bundle.SentinelDir)
+		case p.hasUnit(on, isRunning):
+			p.refuse("%s is still running the deployment from before the rebuild; if the rebuild is to replace that, run vedette uninstall there", on.Name)
+		}
+	}
+}
+
+// checkUninstall refuses a file that may be meant for other hosts than those of the directory.
+func (p *planner) checkUninstall() {
+	overlaps := slices.ContainsFunc(p.members(), func(on Placement) bool { return slices.Contains(p.s.Spec.HostNames(), on.Name) })
+	for _, on := range membersOf(p.leaving) {
+		if h := p.s.Hosts[on.Name]; h.Bundles[Member].Name != "" || h.Responding > 0 || !overlaps {
+			p.refuse("%s is not in the file, but belongs to the deployment of %s; add it to uninstall that deployment, or name another directory", on.Name, p.s.Path)
+		}
+	}
+}
+
 // NewestBundle returns the highest serial number of an installed bundle, and a host that has it.
 func (s *State) NewestBundle() (serial int, host string) {
 	for _, name := range slices.Sorted(maps.Keys(s.Hosts)) {
@@ -129,7 +169,7 @@ func (p *planner) checkHosts() {
 		}
 		isNew := h.Bundles[on.Role].Name == ""
 		for _, problem := range p.problems(on, &h) {
-			if isNew && !p.g.SkipChecks {
+			if (isNew || on.Role == Member && p.s.FormerName(on.Name) != "") && !p.g.SkipChecks {
 				p.refuse("%s: %s (--skip-checks proceeds anyway)", on.Name, problem)
 			} else {
 				p.note("%s: %s.", on.Name, problem)

@@ -211,7 +211,7 @@ func (p *planner) clients() {
 		case renamed || h.Bundles[on.Role].Name == "":
 			p.add(Step{Action: Forget, On: on}, "forget this name for %s", on.describe())
 		default:
-			p.uninstallClient(on)
+			p.uninstallClient(on, p.awaitedSuccessor(on))
 		}
 	}
 	for _, on := range p.wanted {
@@ -228,8 +228,18 @@ func (p *planner) clients() {
 	}
 }
 
-func (p *planner) uninstallClient(on Placement) {
-	p.add(Step{Action: Uninstall, On: on}, "uninstall %s; %s", on.describe(), map[Role]string{Proxy: "applications there lose their connections", Backup: "the backups stay"}[on.Role])
+// awaitedSuccessor returns why a proxy or the backup cannot leave yet, or "". A new name may be the same machine.
+func (p *planner) awaitedSuccessor(leaving Placement) string {
+	for _, on := range p.wanted {
+		if err := p.s.Hosts[on.Name].Err; on.Role == leaving.Role && err != "" && (on.Role == Backup || slices.Contains(p.record.Unreached, on.Name)) {
+			return on.Name + ", which may replace it, cannot be reached: " + err
+		}
+	}
+	return ""
+}
+
+func (p *planner) uninstallClient(on Placement, blocked string) {
+	p.add(Step{Action: Uninstall, On: on, Blocked: blocked}, "uninstall %s; %s", on.describe(), map[Role]string{Proxy: "applications there lose their connections", Backup: "the backups stay"}[on.Role])
 }
 
 // uninstallAll stops the sentinels before any data server, so that no failover changes the data that stays.
@@ -240,10 +250,12 @@ func (p *planner) uninstallAll() {
 		remains := p.hasUnit(on, anyUnit) || p.g.Purge && h.Bundles[on.Role].Name != ""
 		switch {
 		case on.Manual && h.Responding == 0, !remains && h.Err == "" && !on.Manual:
+		case h.Err != "" && !on.In(p.wanted):
+			p.note("%s cannot be reached and is not in the file, so nothing is uninstalled there.", on.Name)
 		case on.Role == Member:
 			members = append(members, on)
 		default:
-			p.uninstallClient(on)
+			p.uninstallClient(on, "")
 		}
 	}
 	for _, on := range members {
@@ -253,5 +265,8 @@ func (p *planner) uninstallAll() {
 	}
 	for _, on := range members {
 		p.add(Step{Action: Uninstall, On: on}, "uninstall %s%s", on.describe(), map[bool]string{true: ", and DELETE THE DATA", false: "; the data stays on the host"}[p.g.Purge])
+	}
+	if p.g.Purge && (p.s.hasRun() || p.record.Formed) && !slices.ContainsFunc(p.Steps, func(s Step) bool { return s.Blocked != "" }) {
+		p.add(Step{Action: Clear}, "record in %s that the data is gone, so that the next apply is a first installation", p.s.Path)
 	}
 }

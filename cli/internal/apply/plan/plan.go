@@ -36,6 +36,7 @@ const (
 	Update    Action = "update"    // to the current revision of the reference deployment
 	Configure Action = "configure" // settings, or one user
 	Release   Action = "release"   // drop a setting or a user from the record
+	Clear     Action = "clear"     // make the directory of a purged deployment that of a new one
 
 	BeginRotation   Action = "begin-rotation"
 	ReissueClients  Action = "reissue-clients"
@@ -63,7 +64,7 @@ func (s Step) String() string { return strings.TrimPrefix(s.Host+": "+s.Text, ":
 // NeedsMaster reports whether the step can be planned and run only while the master is known.
 func (s Step) NeedsMaster() bool {
 	return s.Vacates != "" || s.Action == Install && s.On.Role != Member ||
-		!slices.Contains([]Action{Save, Deliver, Install, Start, Refresh, Stop, Uninstall}, s.Action)
+		!slices.Contains([]Action{Save, Deliver, Install, Start, Refresh, Stop, Uninstall, Clear}, s.Action)
 }
 
 // Plan is the way from an observation to the goal.
@@ -116,14 +117,18 @@ func Make(g *Goal, s *State) Plan {
 		return p.Plan
 	}
 	if g.Uninstall {
+		p.checkUninstall()
 		p.uninstallAll()
 		return p.Plan
 	}
+	p.checkLockable()
+	p.checkRebuild()
 	p.checkFile()
 	p.save(changes)
 	p.startMembers()
 	p.Down = s.Live == nil && !p.revives()
 	p.refresh(p.members(), "")
+	p.setValues(true)
 	p.removeMembers()
 	p.restartMembers()
 	p.update()
@@ -191,7 +196,7 @@ func (p *planner) save(changes []string) {
 // revives reports whether the steps so far, or new certificates, can bring up a master.
 func (p *planner) revives() bool {
 	for _, on := range p.members() {
-		joins := p.spec.Hosts[slices.Index(p.spec.HostNames(), on.Name)].Join && !p.s.Seeded
+		joins := (p.record.Formed || p.spec.Hosts[slices.Index(p.spec.HostNames(), on.Name)].Join) && !p.s.Seeded
 		h := p.s.Hosts[on.Name]
 		if expires := h.Bundles[Member].Expires; on.In(p.started) && (h.Configured || !joins) || !expires.IsZero() && expires.Before(p.s.Now) {
 			return true

@@ -21,6 +21,10 @@ type Record struct {
 	Stamp  Stamp `json:"stamp,omitzero"`
 	// Placed lists where the deployment may be installed, until it has been removed there.
 	Placed []Placement `json:"placed,omitempty"`
+	// Unreached lists the hosts of the file that ssh has never reached.
+	Unreached []string `json:"unreached,omitempty"`
+	// Formed means that the deployment has been seen in service, so empty hosts have lost its data.
+	Formed bool `json:"formed,omitempty"`
 	// Values holds the file's settings and users as they were last applied, by [desired.Item.String]. That tells
 	// an edit of the file from a change made elsewhere. Listed has the master's spelling of a user's rules.
 	Values map[string]string `json:"values"`
@@ -50,6 +54,12 @@ func (s *State) Known(f *deployfile.File) Record {
 	r := s.Record
 	r.Placed, r.Values, r.Listed = Placements(f), map[string]string{}, map[string]string{}
 	maps.Copy(r.Listed, s.Record.Listed)
+	r.Formed, r.Unreached = r.Formed || s.Live != nil && s.Live.Formed, nil
+	for _, p := range r.Placed {
+		if s.Hosts[p.Name].Err != "" && (!p.In(s.Record.Placed) || slices.Contains(s.Record.Unreached, p.Name)) {
+			r.Unreached = append(r.Unreached, p.Name)
+		}
+	}
 	others := slices.Concat(s.Record.Placed, Placements(deployfile.FromSpec(&bundle.Spec{Hosts: s.Spec.Hosts})))
 	for _, name := range s.Spec.Retired {
 		if s.Live != nil && slices.Contains(s.Live.Listed, name) { // a lost host has returned
@@ -117,7 +127,12 @@ func (s *State) Unused() bool {
 			return false
 		}
 	}
-	return !slices.ContainsFunc(s.Spec.Hosts, func(h bundle.Host) bool { return h.Join })
+	return !s.hasRun()
+}
+
+// hasRun reports whether the directory says that the deployment may have data.
+func (s *State) hasRun() bool {
+	return s.Record.Formed || slices.ContainsFunc(s.Spec.Hosts, func(h bundle.Host) bool { return h.Join })
 }
 
 // Target returns the description and the record that [Save] writes, and what they change.
@@ -141,6 +156,11 @@ func Target(g *Goal, s *State) (spec bundle.Spec, r Record, changes []string) {
 	spec.ValidForDays, spec.Names = cmp.Or(f.ValidForDays, spec.ValidForDays), f.Names
 	if r.Renewing || g.Renew || spec.ValidForDays != s.Spec.ValidForDays || !slices.Equal(spec.Names, s.Spec.Names) || s.renewalIsDue(f) {
 		r.Renewing, changes = true, append(changes, fmt.Sprintf("new certificates, valid for %d days", spec.ValidForDays))
+	}
+	for _, name := range s.Spec.Names {
+		if !slices.Contains(spec.Names, name) {
+			changes = append(changes, "drop the name "+name+", so that clients can no longer connect by it")
+		}
 	}
 	if r.Unsaved && len(changes) == 0 {
 		changes = []string{"complete an interrupted change"}

@@ -137,6 +137,7 @@ type Survey struct {
 	Configured bool               // it has a configuration file of a data server or a sentinel
 	HasData    bool               // their directories are not empty
 	Foreign    bool               // it is a member of another deployment
+	Rebuild    string             // [bundle.Spec.Rebuild] of its member bundle
 	Stamp      Stamp
 
 	Skew, Fsync  time.Duration // Skew is the least by which its clock is ahead of the operator's

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/vedette-ha/vedette/cli/internal/deployfile"
@@ -28,9 +29,25 @@ func (d Drift) String() string {
 	return fmt.Sprintf("%s is %q, but the file has %q", d.Item, *d.Live, *d.File)
 }
 
-// configure merges three ways. A value changes only if its line has changed since it was last applied.
-func (p *planner) configure() {
+// relaxes reports whether a value lets writes continue with fewer replicas, which a removal or a restart may need.
+func (p *planner) relaxes(item desired.Item, value string) bool {
+	live, exists := p.s.liveValue(item)
+	switch {
+	case !exists || item.Kind != desired.KindSetting:
+		return false
+	case item.Name == "min-ack-replicas" || item.Name == "min-replicas-to-write":
+		before, _ := strconv.Atoi(live)
+		after, err := strconv.Atoi(value)
+		return err == nil && after < before
+	}
+	return item.Name == "no-loss-prefer" && strings.EqualFold(value, "consistency")
+}
+
+// setValues plans either the relaxing values or the others. It merges three ways: a value changes only if its
+// line has changed since it was last applied.
+func (p *planner) setValues(relaxing bool) {
 	wanted, settings := p.g.File.Set.Values(), map[desired.Item]string{}
+	maps.DeleteFunc(wanted, func(item desired.Item, value string) bool { return p.relaxes(item, value) != relaxing })
 	var texts []string
 	for _, item := range slices.SortedFunc(maps.Keys(wanted), func(a, b desired.Item) int { return cmp.Compare(a.String(), b.String()) }) {
 		switch text := p.change(item, wanted[item]); {
@@ -44,6 +61,12 @@ func (p *planner) configure() {
 	if len(settings) > 0 { // together, because one may be valid only with another
 		p.add(Step{Action: Configure, Values: settings}, "%s", strings.Join(texts, "; "))
 	}
+}
+
+// configure plans the remaining values, and accounts for those that are not in the file.
+func (p *planner) configure() {
+	p.setValues(false)
+	wanted := p.g.File.Set.Values()
 	for _, key := range slices.Sorted(maps.Keys(p.record.Values)) {
 		kind, name, _ := strings.Cut(key, " ")
 		item, consequence := desired.Item{Kind: desired.Kind(kind), Name: name}, "it keeps its value"

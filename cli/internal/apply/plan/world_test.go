@@ -205,7 +205,7 @@ func (w *world) installBundle(on Placement) {
 	if on.Role != Member {
 		return
 	}
-	if m.Configured = true; w.master == "" {
+	if m.Configured, m.Rebuild = true, w.spec.Rebuild; w.master == "" {
 		w.master, w.values = on.Name, deployfile.FromSpec(&w.spec).Set.Values()
 		if w.values[quorum] = fmt.Sprint(len(w.spec.Hosts)/2 + 1); on.Name != w.spec.DataHosts()[0].Name {
 			w.t.Fatalf("%s is installed before the initial master", on.Name)
@@ -286,6 +286,11 @@ func (w *world) changeDeployment(g *Goal, step Step) {
 		maps.Copy(w.values, step.Values)
 	case Update:
 		w.spec.Revision, w.spec.AppliedRevision = reference.Revision(), reference.Revision()
+	case Clear:
+		w.record = Record{}
+		for i := range w.spec.Hosts {
+			w.spec.Hosts[i].Join = false
+		}
 	case ReissueClients:
 		w.reissued = true
 	case BeginRotation, AdvanceRotation:
