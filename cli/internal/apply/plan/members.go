@@ -68,7 +68,9 @@ func (p *planner) startMembers() {
 			p.add(Step{Action: Check, On: on}, "check %s", on.describe())
 		case on.Manual && responds, p.inService(on), p.s.FormerName(on.Name) != "":
 		case !h.Configured:
-			p.install(on, p.awaitedMaster(on))
+			if p.install(on, p.awaitedMaster(on)); p.s.Seeded && p.s.Live == nil {
+				p.note("The hosts start with the data of the last vedette init --rebuild. If the deployment has served writes since, run that again first.")
+			}
 		case p.s.Live != nil && p.s.Live.Formed && !p.isListed(on.Name) && !p.hasUnit(on, isRunning):
 			p.rejoin(on, "")
 		default:
@@ -145,12 +147,29 @@ func (p *planner) removeMembers() {
 		}
 		return on.Name
 	}
+	// The sentinels forget no host while another has only some of its processes. If the members that stay are a
+	// majority, all degraded ones therefore stop first.
+	var stopped []Placement
+	staying := len(slices.DeleteFunc(p.members(), func(on Placement) bool { return on.In(list) }))
+	for _, on := range list {
+		if staying > len(list) && staying >= p.record.Quorum && !on.In(p.wanted) && p.serving(on, on.Name) < len(on.Processes()) {
+			p.stopMember(on, on)
+			stopped = append(stopped, on)
+		}
+	}
 	for _, on := range sorted(list, func(on Placement) int {
 		return bit.Of(p.serving(on, address(on)) >= len(on.Processes())) + bit.Of(address(on) == p.master)
 	}) {
 		old := on
-		old.Name = address(on)
-		p.removeMember(on, old)
+		if old.Name = address(on); !on.In(stopped) {
+			p.stopMember(on, old)
+		}
+		if old.In(p.leaving) {
+			p.add(Step{Action: Forget, On: old, Blocked: p.incomplete}, "make the sentinels forget it")
+		}
+		if on.Name != old.Name {
+			p.rejoin(on, p.incomplete)
+		}
 	}
 }
 
@@ -162,8 +181,8 @@ func (p *planner) serving(on Placement, address string) int {
 	return p.s.Hosts[address].Responding
 }
 
-// removeMember takes the address old out of the deployment. on is its machine, which stays if it has a new address.
-func (p *planner) removeMember(on, old Placement) {
+// stopMember takes the address old out of service. on is its machine, which stays if it has a new address.
+func (p *planner) stopMember(on, old Placement) {
 	step, responding := Step{Action: Uninstall, On: on, Blocked: p.incomplete}, p.serving(on, old.Name)
 	p.failOver(on, old.Name)
 	// A member that has lost a process keeps the deployment from being healthy.
@@ -183,12 +202,6 @@ func (p *planner) removeMember(on, old Placement) {
 		p.note("%s keeps valid credentials. Erase it, or replace them with --rotate.", on.Name)
 	case p.s.Hosts[on.Name].Err != "":
 		p.note("%s cannot be reached, so nothing is uninstalled there. If it returns, run vedette apply again.", on.Name)
-	}
-	if old.In(p.leaving) {
-		p.add(Step{Action: Forget, On: old, Blocked: p.incomplete}, "make the sentinels forget it")
-	}
-	if moves {
-		p.rejoin(on, p.incomplete)
 	}
 }
 
@@ -268,5 +281,8 @@ func (p *planner) uninstallAll() {
 	}
 	if p.g.Purge && (p.s.hasRun() || p.record.Formed) && !slices.ContainsFunc(p.Steps, func(s Step) bool { return s.Blocked != "" }) {
 		p.add(Step{Action: Clear}, "record in %s that the data is gone, so that the next apply is a first installation", p.s.Path)
+		if b := p.s.Spec.Backup; b != nil {
+			p.note("To keep the backups in %s out of a new installation's retention, give that another location.", b.Location)
+		}
 	}
 }

@@ -144,3 +144,33 @@ func TestPlanNamesWhatCertificatesLose(t *testing.T) {
 		t.Error(p.Steps[0])
 	}
 }
+
+// The sentinels cannot forget one host while another has only some of its processes.
+func TestDegradedMembersStopBeforeAnyIsForgotten(t *testing.T) {
+	for _, lost := range []bool{true, false} {
+		w, g := edited(t, "db3]", "db3, db4, db5]")
+		w.run(g, nil)
+		if w.host("db4").Units[service.Server], w.host("db5").Units[service.Server] = (Unit{}), (Unit{}); lost {
+			w.lose("db4")
+		}
+		g = w.goal(example)
+		shown, ran := Make(g, w.observe(g)).Steps, fmt.Sprint(w.run(g, nil))
+		if w.checkReached(g); strings.Index(ran, "forget") < strings.LastIndex(ran, "uninstall") || fmt.Sprint(shown) != ran {
+			t.Errorf("ran %s\nshown %v", ran, shown)
+		}
+	}
+}
+
+func TestPlanSaysWhatBecomesOfData(t *testing.T) {
+	w, g := edited(t)
+	purge := &Goal{File: g.File, Uninstall: true, Purge: true}
+	if p := Make(purge, w.observe(purge)); !strings.Contains(fmt.Sprint(p.Notes), "/backups") {
+		t.Errorf("a purge has the notes %q", p.Notes)
+	}
+	clear(w.machines)
+	s := w.observe(g)
+	s.Seeded = true
+	if p := Make(g, s); !strings.Contains(fmt.Sprint(p.Notes), "--rebuild") {
+		t.Errorf("a rebuild has the notes %q", p.Notes)
+	}
+}
