@@ -62,7 +62,8 @@ func newHelloConn(conn net.Conn, h *helloFault) net.Conn {
 }
 
 func (c *helloConn) Write(b []byte) (int, error) {
-	if bytes.Contains(b, []byte("\r\nSUBSCRIBE\r\n")) {
+	// Any other SUBSCRIBE is that of a proxy's client, on a connection that the sentinel relays.
+	if bytes.Contains(b, []byte("\r\nSUBSCRIBE\r\n")) && bytes.Contains(b, []byte("__sentinel__:hello")) {
 		c.mu.Lock()
 		c.subscribed = true
 		c.mu.Unlock()

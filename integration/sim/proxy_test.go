@@ -32,8 +32,9 @@ const proxyTimeout = 3 * time.Minute
 
 // proxyNode is a simulated proxy.
 type proxyNode struct {
-	c   *cluster
-	log logBuffer
+	c    *cluster
+	host *memnet.Host
+	log  logBuffer
 	// While breaking is positive, each write to a data server decrements it, and the last one breaks its
 	// connection: the proxy sees it fail immediately, but the bytes arrive after lateness.
 	breaking, lateness atomic.Int64
@@ -50,32 +51,38 @@ func withProxy(t *testing.T, seed uint64, noLoss bool, f func(c *cluster, p *pro
 			c.inject("durable") // the in-sync set survives any combination of crashes
 		}
 		failoverVariant{noLoss: noLoss}.prepare(c)
-		p := &proxyNode{c: c}
-		p.log.start = c.start
-		o := proxy.Options{Master: "m", Sentinel: client.Options{Dial: c.host("c").Dial}, DialServer: p.dial, SecureServer: proxy.NoTLS,
-			Bind: []string{proxyIP}, Port: 6380, HoldTimeout: proxyTimeout, Log: p.log.logger(),
-			Listen: func(context.Context, string, int, int) (net.Listener, error) {
-				return c.net.Host(proxyIP).Listen(":6380")
-			}}
-		for _, s := range c.sentinels {
-			o.Sentinels = append(o.Sentinels, s.addr())
-		}
-		proc := &process{host: c.net.Host(proxyIP)}
-		c.launch("proxy", proc, proxy.New(o).Run)
-		defer func() {
-			proc.kill(func() {})
-			if p.background.Wait(); c.t.Failed() {
-				c.t.Logf("Proxy log:\n%s", &p.log)
-			}
-		}()
-		time.Sleep(time.Second)
+		p, stop := startProxy(c, proxyIP, "c")
+		defer stop()
 		c.command(c.currentMaster(), "SET", "large", strings.Repeat("v", 3*memnet.BufferBytes))
 		f(c, p)
 	})
 }
 
+// startProxy starts a proxy that listens at ip, and connects from the named host.
+func startProxy(c *cluster, ip, host string) (p *proxyNode, stop func()) {
+	p = &proxyNode{c: c, host: c.host(host)}
+	p.log.start = c.start
+	o := proxy.Options{Master: "m", Sentinel: client.Options{Dial: p.host.Dial}, DialServer: p.dial, SecureServer: proxy.NoTLS,
+		Bind: []string{ip}, Port: 6380, HoldTimeout: proxyTimeout, Log: p.log.logger(),
+		Listen: func(context.Context, string, int, int) (net.Listener, error) {
+			return c.net.Host(ip).Listen(":6380")
+		}}
+	for _, s := range c.sentinels {
+		o.Sentinels = append(o.Sentinels, s.addr())
+	}
+	proc := &process{host: c.net.Host(ip)}
+	c.launch("proxy", proc, proxy.New(o).Run)
+	time.Sleep(time.Second)
+	return p, func() {
+		proc.kill(func() {})
+		if p.background.Wait(); c.t.Failed() {
+			c.t.Logf("Proxy log:\n%s", &p.log)
+		}
+	}
+}
+
 func (p *proxyNode) dial(ctx context.Context, network, addr string) (net.Conn, error) {
-	conn, err := p.c.host("c").Dial(ctx, network, addr)
+	conn, err := p.host.Dial(ctx, network, addr)
 	if err != nil {
 		return nil, err
 	}
@@ -253,7 +260,8 @@ func (a *application) run(r *rand.Rand, p *proxyNode, exact bool, stop *atomic.B
 	return err
 }
 
-// In no-loss mode the proxy's clients notice no fault. With asynchronous replication they may lose writes
+// In no-loss mode the proxy's clients notice no fault, and no subscriber misses a message unnoticed.
+// With asynchronous replication they may lose writes
 // or be disconnected, but no write is executed twice and no client hangs.
 func TestProxySeeds(t *testing.T) {
 	for name, noLoss := range map[string]bool{"no-loss": true, "asynchronous": false} {
@@ -268,6 +276,12 @@ func TestProxySeeds(t *testing.T) {
 func (p *proxyNode) runSeed(n uint64, noLoss bool) {
 	c, r := p.c, rand.New(rand.NewPCG(n, 2))
 	apps := []*application{newApplication(c, "a"), newApplication(c, "b"), newApplication(c, "c")}
+	if noLoss {
+		b := newMessageBus(c)
+		defer b.stopProxy()
+		defer b.check()
+		b.startPublisher()
+	}
 	var stop atomic.Bool
 	var wg sync.WaitGroup
 	defer wg.Wait()
