@@ -31,6 +31,7 @@ const (
 type proxiedSet struct {
 	replicaSet
 	observed    judge.History        // guarded by world.mu
+	messages    judge.Messages       // its Subscriptions are guarded by world.mu
 	waits       map[*node][]interval // by proxy; guarded by world.mu
 	burst       atomic.Pointer[burst]
 	lastElement atomic.Int64
@@ -69,6 +70,7 @@ func (w *proxiedSet) runRound(ctx context.Context, round schedule.Round) {
 		}
 		w.setDNS(ctx, f.DNS)
 		single.from = time.Now()
+		master := w.master
 		w.beginBurst(f.At + burstTail)
 		w.injectWithBreak(ctx, f)
 		early := i+1 < len(round.Faults) && round.Faults[i+1].Early
@@ -80,6 +82,7 @@ func (w *proxiedSet) runRound(ctx context.Context, round schedule.Round) {
 		}
 		if single.to = time.Now(); !f.Early && !early {
 			singles = append(singles, single)
+			w.expectMessages(single, w.master != master)
 		}
 		if overlapping = append(overlapping, f); !early {
 			w.checkFullSyncs(overlapping)
@@ -100,6 +103,7 @@ func (w *proxiedSet) runRound(ctx context.Context, round schedule.Round) {
 	for _, v := range w.observed.Check() {
 		w.fail(v.Name, v.Detail)
 	}
+	w.checkMessages()
 	w.checkRound(ctx)
 }
 
@@ -178,7 +182,7 @@ func (w *proxiedSet) failOver(ctx context.Context, f schedule.Fault) {
 }
 
 // readMetrics saves a proxy's metrics, and counts the replies that it recovered from receipts (replies
-// that the servers store for proxy sessions).
+// that the servers store for proxy sessions) and the subscribers that it closed for a gap.
 func (w *proxiedSet) readMetrics(n *node) error {
 	c := http.Client{Timeout: judge.RecoveryLimit, Transport: &http.Transport{DialContext: n.host.Dial, DisableKeepAlives: true}}
 	r, err := c.Get("http://" + net.JoinHostPort(n.ip(), proxyHTTPPort) + "/metrics")
@@ -191,10 +195,12 @@ func (w *proxiedSet) readMetrics(n *node) error {
 		return err
 	}
 	for line := range strings.Lines(string(text)) {
-		if strings.HasPrefix(line, "vedette_proxy_recovered_replies_total{") {
-			count, err := strconv.ParseFloat(strings.Fields(line)[1], 64)
-			w.check(err)
-			w.result.recovered += int(count)
+		for part, total := range map[string]*int{"vedette_proxy_recovered_replies_total{": &w.result.recovered, `reason="message_gap"`: &w.messages.CountedGaps} {
+			if strings.Contains(line, part) {
+				count, err := strconv.ParseFloat(strings.Fields(line)[1], 64)
+				w.check(err)
+				*total += int(count)
+			}
 		}
 	}
 	return os.WriteFile(filepath.Join(n.process.Dir, "metrics.txt"), text, 0o600)

@@ -81,7 +81,7 @@ func (w *proxiedSet) startClients(ctx context.Context) (stop func()) {
 				c.work, loops = work, append(loops, c.loop(func() { work.step(c, ctx) }))
 			}
 		}
-		loops = slices.Concat(loops, w.retryingClients(ctx, n), w.groupClients(ctx, i), w.nonReadingClient(ctx, n))
+		loops = slices.Concat(loops, w.retryingClients(ctx, n), w.groupClients(ctx, i), w.nonReadingClient(ctx, n), w.messageClients(ctx, i))
 	}
 	return spawn(ctx, loops, func(running context.Context, loop func(context.Context)) { loop(running) })
 }

@@ -28,7 +28,8 @@ type counters struct {
 	backup backupStats
 
 	// Mode Proxy only.
-	failovers int // changes of the server that acknowledges writes
+	failovers                               int // changes of the server that acknowledges writes
+	messages, repeatedMessages, messageGaps int
 	// Client operations, and replies that a proxy recovered from a server after reconnecting.
 	operations, recovered        int
 	keyOperations, brokenTunnels int
@@ -80,6 +81,9 @@ func (t *totals) add(plan schedule.Plan, r result) {
 	t.migrated += r.migrated
 	t.failovers += r.failovers
 	t.operations += r.operations
+	t.messages += r.messages
+	t.repeatedMessages += r.repeatedMessages
+	t.messageGaps += r.messageGaps
 	t.keyOperations += r.keyOperations
 	t.brokenTunnels += r.brokenTunnels
 	t.recovered += r.recovered
@@ -110,6 +114,7 @@ func (t *totals) print(mode schedule.Mode) {
 		specific = fmt.Sprintf("%d master changes, %d tunnels broken; %d operations through proxies and %d on key groups, %d replies recovered from receipts, slowest reply %.1fs; "+
 			"%d attempts timed out, %d of them ran",
 			t.failovers, t.brokenTunnels, t.operations, t.keyOperations, t.recovered, t.longestWait.Seconds(), t.timeouts, t.additional)
+		specific += fmt.Sprintf("; %d messages published, %d repeated, %d subscribers closed for a gap", t.messages, t.repeatedMessages, t.messageGaps)
 	}
 	fmt.Printf("%s: %d of %d worlds failed; %d faults in %d rounds; %d of %d acknowledged writes lost; %s; slowest recovery %.1fs\n",
 		mode, t.failed, t.done, t.faults, t.rounds, t.lost, t.writes, specific, t.slowest.Seconds())
