@@ -46,3 +46,23 @@ func TestDrainIsLosslessOnlyWithProof(t *testing.T) {
 		}
 	}
 }
+
+func TestDrainThatTimedOut(t *testing.T) {
+	for name, tt := range map[string]struct {
+		last report
+		want bool
+	}{
+		"complete":           {reportOf("B", 7, proxymsg.DrainOrder{ID: "x"}), false},
+		"timed out":          {reportOf("B", 7, proxymsg.DrainOrder{ID: "x", TimedOut: true}), true},
+		"sentinel restarted": {reportOf("B", 7, proxymsg.DrainOrder{}), true},
+		"failover aborted":   {reportOf("A", 5, proxymsg.DrainOrder{ID: "x", TimedOut: true}), false},
+	} {
+		top, now := newTopology([]string{"a", "b"}), time.Now()
+		top.observe(now, "a", reportOf("A", 5, proxymsg.DrainOrder{}))
+		top.observe(now, "b", reportOf("A", 5, proxymsg.DrainOrder{}))
+		top.observe(now, "a", reportOf("A", 5, proxymsg.DrainOrder{ID: "x", Active: true}))
+		if top.observe(now, "a", tt.last); top.route().drainTimedOut != tt.want {
+			t.Errorf("%s: route = %+v", name, top.route())
+		}
+	}
+}

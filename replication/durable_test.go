@@ -29,6 +29,20 @@ func TestAcknowledgesAfterFsync(t *testing.T) {
 	}
 }
 
+func TestMarkedMessageWaitsForFsync(t *testing.T) {
+	for synced, want := range map[Offset]Offset{4: 4, 10: 15} {
+		n := NewNode(Config{Durable: true}, Options{AOFOffset: func() (Offset, bool) { return synced, true }})
+		n.noLoss.enabled = true
+		n.stream.Activate()
+		n.stream.SyncNext()
+		n.AppliedMessages(make([]byte, 10), 0)
+		n.AppliedMessages(make([]byte, 5), 0)
+		if got := n.durableOffset(); got != want || n.stream.Written() != 0 {
+			t.Errorf("synced to %d: acknowledged %d, and the last write ends at %d", synced, got, n.stream.Written())
+		}
+	}
+}
+
 // A replica that reconnects with the same dataset (copy ID) replaces its old connection, which might
 // otherwise stay half-open.
 func TestReconnectReplacesStaleConnection(t *testing.T) {
