@@ -180,14 +180,15 @@ var proxyScripts = map[string]struct {
 }
 
 // addScripts starts a program for every installed library of the other client tests. Those that open a
-// connection per request use the proxy at perRequestAddr.
-func (l *proxyLoad) addScripts(perRequestAddr string) {
+// connection per request use the proxy at secondAddr, and so do the subscribers.
+func (l *proxyLoad) addScripts(secondAddr string) {
+	l.subscribeGoRedis("second go-redis", secondAddr)
 	for _, script := range append(workload.ScriptedClients(), workload.ScriptedApplications()...) {
 		program, addr := proxyScripts[script.Name], l.options.Addr
 		if program.file == "" {
 			l.t.Fatalf("proxyScripts has no program for %s", script.Name)
 		} else if program.perRequest {
-			addr = perRequestAddr
+			addr = secondAddr
 		}
 		interpreter := script.Run[:min(1, len(script.Run)-1)] // none for C
 		script.Run = append(slices.Clone(interpreter), "testdata/"+program.file)
@@ -195,17 +196,17 @@ func (l *proxyLoad) addScripts(perRequestAddr string) {
 		if argv == nil {
 			continue
 		}
-		_, port, _ := net.SplitHostPort(addr)
-		run := func(args ...string) func(*workload.Progress) error {
+		run := func(addr string, args ...string) func(*workload.Progress) error {
+			_, port, _ := net.SplitHostPort(addr)
 			cmd := exec.CommandContext(l.ctx, argv[0], slices.Concat(argv[1:], args)...)
 			cmd.Env = slices.Concat(os.Environ(), script.Env, []string{"PORT=" + port, "PASSWORD=" + l.options.Password, "PYTHONDONTWRITEBYTECODE=1"})
 			return func(c *workload.Progress) error { return workload.RunClientScript(cmd, c) }
 		}
-		if l.start(script.Name, run(script.Name)); strings.HasPrefix(program.file, "client") {
+		if l.start(script.Name, run(addr, script.Name)); strings.HasPrefix(program.file, "client") {
 			l.startRelay(script.Name)
 		}
 		if program.subscribes {
-			l.startSubscriber(script.Name, run(script.Name, "subscribe"))
+			l.startSubscriber(script.Name, run(secondAddr, script.Name, "subscribe"))
 		}
 	}
 }

@@ -49,7 +49,13 @@ func startProxyLoadWith(t *testing.T, x harness.Proxy, o goredis.Options) *proxy
 	const name = "go-redis"
 	l.start(name, l.runGoRedis)
 	l.startRelay(name)
-	subscription := l.goRedis().Subscribe(l.ctx, name)
+	l.subscribeGoRedis(name, o.Addr)
+	return l
+}
+
+// subscribeGoRedis starts a subscriber to the channel of go-redis, behind the proxy at addr.
+func (l *proxyLoad) subscribeGoRedis(name, addr string) {
+	subscription := l.goRedisAt(addr).Subscribe(l.ctx, "go-redis")
 	l.startSubscriber(name, func(c *workload.Progress) error {
 		return recordNumbers(c, func() (int, error) {
 			m, err := subscription.ReceiveMessage(l.ctx)
@@ -59,12 +65,14 @@ func startProxyLoadWith(t *testing.T, x harness.Proxy, o goredis.Options) *proxy
 			return strconv.Atoi(m.Payload)
 		})
 	})
-	return l
 }
 
 // goRedis returns a new client, which is closed when the load stops.
-func (l *proxyLoad) goRedis() *goredis.Client {
+func (l *proxyLoad) goRedis() *goredis.Client { return l.goRedisAt(l.options.Addr) }
+
+func (l *proxyLoad) goRedisAt(addr string) *goredis.Client {
 	o := l.options
+	o.Addr = addr
 	r := goredis.NewClient(&o)
 	context.AfterFunc(l.ctx, func() { r.Close() })
 	return r
@@ -198,9 +206,9 @@ func (l *proxyLoad) checkMessages() {
 	}
 }
 
-// excuseSubscribers forgets the Pub/Sub messages that a crash has dropped or repeated.
+// excuseSubscribers forgets the Pub/Sub messages that a crash has repeated, but not those that it has lost.
 func (l *proxyLoad) excuseSubscribers() {
 	for _, c := range l.subscribers {
-		c.OutOfSequence.Store(0)
+		c.OutOfSequence.Store(c.Gaps.Load())
 	}
 }

@@ -17,6 +17,7 @@ type Progress struct {
 	Acked      atomic.Int64 // sequence number of the last acknowledged write
 
 	OutOfSequence atomic.Int64 // counts sequence numbers that did not follow the previous one
+	Gaps          atomic.Int64 // counts those of them that skipped a number
 }
 
 // ClientPause is the delay between writes. It keeps clients from starving each other of CPU on a small
@@ -48,7 +49,9 @@ func AwaitWrites(t *testing.T, clients []*Progress) {
 
 func (c *Progress) RecordAck(n int) {
 	if previous := c.Acked.Swap(int64(n)); previous != 0 && int64(n) != previous+1 {
-		c.OutOfSequence.Add(1)
+		if c.OutOfSequence.Add(1); int64(n) > previous {
+			c.Gaps.Add(1)
+		}
 	}
 }
 

@@ -22,7 +22,7 @@ def produce():
     try:
         for n in itertools.count(1):
             result = count.delay()
-            while not result.ready():  # get() waits for a Pub/Sub message, which a crash can lose
+            while not result.ready():  # get() relies on a SUBSCRIBE whose reply it does not await
                 time.sleep(0.1)
             assert result.result == n, (n, result.result)
             print(n, file=sys.__stdout__, flush=True)  # the worker redirects sys.stdout
