@@ -16,9 +16,10 @@ import (
 	"github.com/vedette-ha/vedette/internal/admin"
 )
 
-// Every installed library and job framework, with only an address and a password, notices neither planned
-// failovers nor crashes of the deployment that vedette init writes. None gets an error, writes twice, loses
-// or repeats a job, reconnects, or is denied a command. Only a crash may lose or repeat a Pub/Sub message.
+// Every installed library and job framework, with only an address and a password, notices no planned failover,
+// crash or proxy restart in the deployment that vedette init writes. None gets an error, writes twice, loses or
+// repeats a job, reconnects, or is denied a command. Subscribers behind a second proxy lose no message, and only
+// a crash may repeat one.
 //
 // It runs alone, because the libraries' default timeouts assume a host that is not overloaded.
 func TestLongProxyClients(t *testing.T) {
@@ -59,6 +60,9 @@ func TestLongProxyClients(t *testing.T) {
 	killServer := func(master string) { f.Kill(master, "vedette-server") }
 	killHost := func(master string) { f.Kill(master) }
 	for range *harness.ClientRounds {
+		restartProxy(f, l, "app1")
+		restartProxy(f, l, "app2")
+		closed = nil // the counters have restarted too
 		step("planned failover", false, func(string) { f.Run("vedette failover --yes") })
 		step("kill of the master", true, killServer)
 		// The worst case for a crash: the sentinels have to elect a Raft leader before they can fail over.
@@ -69,6 +73,32 @@ func TestLongProxyClients(t *testing.T) {
 		step("kill of the master", true, killServer)
 	}
 	f.CheckNoDenials(f.Master())
+}
+
+// restartProxy restarts a host's proxy, and checks that its long-lived connections stay open.
+func restartProxy(f *hosts.Fleet, l *proxyLoad, host string) {
+	f.T.Helper()
+	// The proxy's counters cannot show a close at its exit, so ask the kernel for the sockets of 127.0.0.1:6379.
+	sockets := func() (inodes []string) {
+		for line := range strings.Lines(f.Run("ssh " + host + " cat /proc/net/tcp")) {
+			const established = "01"
+			if s := strings.Fields(line); len(s) > 9 && s[1] == "0100007F:18EB" && s[3] == established && s[9] != "0" {
+				inodes = append(inodes, s[9])
+			}
+		}
+		return inodes
+	}
+	survivors := func(earlier []string) []string {
+		l.awaitProgress()
+		return slices.DeleteFunc(sockets(), func(inode string) bool { return !slices.Contains(earlier, inode) })
+	}
+	before := survivors(sockets())
+	f.Run("ssh " + host + " systemctl restart vedette-proxy-mymaster")
+	after := survivors(before)
+	if f.T.Logf("restart of the proxy on %s: %d of %d connections stayed open", host, len(after), len(before)); len(after) < max(len(before), 1) {
+		f.T.FailNow()
+	}
+	l.checkMessages()
 }
 
 // addMonitoredProxy installs the application bundle on a host, and adds --http-port to its unit.
