@@ -45,7 +45,7 @@ type conn struct {
 	served     bool          // the client has had a usable upstream connection
 
 	waiting    bool // the client has no usable upstream connection now
-	subscriber bool // the client had subscriptions when it began to wait
+	subscriber bool // the client is waiting, and has subscriptions or has asked for one
 	waitingAt  time.Duration
 	leaving    bool // clients are no longer routed to addr
 	eof        bool // the client has sent everything

@@ -15,6 +15,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/internal/netpoll"
 	"github.com/vedette-ha/vedette/internal/ordered"
+	"github.com/vedette-ha/vedette/internal/text/bit"
 	"github.com/vedette-ha/vedette/proxy/internal/session"
 )
 
@@ -77,16 +78,13 @@ func (l *eventLoop) obstacle() string {
 }
 
 func (l *eventLoop) setWaiting(c *conn, on bool) {
-	if c.waiting == on {
-		return
+	if on && !c.waiting {
+		c.waitingAt = l.now()
 	}
-	delta := -1
-	if c.waiting = on; on {
-		delta, c.waitingAt, c.subscriber = 1, l.now(), c.session.Subscribed()
-	}
-	if l.stats.Waiting += delta; c.subscriber {
-		l.dialer.waitingSubscribers += delta
-	}
+	subscriber := on && (c.subscriber || session.Subscribes(c.session))
+	l.stats.Waiting += bit.Of(on) - bit.Of(c.waiting)
+	l.dialer.waitingSubscribers += bit.Of(subscriber) - bit.Of(c.subscriber)
+	c.waiting, c.subscriber = on, subscriber
 }
 
 // enqueue schedules a connection attempt for a session that has no upstream connection.
@@ -94,6 +92,8 @@ func (l *eventLoop) enqueue(c *conn) {
 	switch {
 	case c.attempting:
 	case c.subscriber:
+		l.dialer.others.Delete(c)
+		l.dialer.idle.Delete(c)
 		l.dialer.subscribers.Set(c, struct{}{})
 	case c.served && c.session.Dormant():
 		l.dialer.others.Delete(c)

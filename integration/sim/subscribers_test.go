@@ -179,3 +179,18 @@ func TestOnlyThePublisherWaitsForReplicas(t *testing.T) {
 		b.check()
 	})
 }
+
+// Like Celery, the client causes a message without awaiting the reply to its SUBSCRIBE.
+func TestHeldSubscribePrecedesOtherRequests(t *testing.T) {
+	withProxy(t, 1, true, func(c *cluster, _ *proxyNode) {
+		publisher, subscriber := newApplication(c, "a").conn, newApplication(c, "b").conn
+		c.inject("pause n1")
+		c.must(subscriber.Send("SUBSCRIBE", "result"))
+		c.must(subscriber.Flush(c.ctx))
+		time.Sleep(time.Millisecond)
+		if v, err := publisher.Do(c.ctx, "PUBLISH", "result", 1); v.Int != 1 {
+			c.t.Errorf("the message had %d receivers: %v", v.Int, err)
+		}
+		c.inject("resume n1")
+	})
+}

@@ -105,7 +105,7 @@ func newClassTable() classTable {
 	t.update("PUBLISH,SPUBLISH,FT.CONFIG,SCRIPT FLUSH,SCRIPT KILL,FUNCTION KILL", func(c *class) { c.writes = true })
 	t.update("MIGRATE,FT.CONFIG,SCRIPT KILL,FUNCTION KILL,FT.CURSOR,FT.CURSOR READ", func(c *class) { c.policy = replayNever })
 	t.update("SCAN,HSCAN,SSCAN,ZSCAN,FT.CURSOR,FT.CURSOR READ,FT.CURSOR DEL,CLIENT ID", func(c *class) { c.usesCursor = true })
-	t.update("SET,SETEX,PSETEX,MSET", func(c *class) { c.quick = true })
+	t.update("SET,SETEX,PSETEX,MSET,SUBSCRIBE,PSUBSCRIBE,SSUBSCRIBE,UNSUBSCRIBE,PUNSUBSCRIBE,SUNSUBSCRIBE", func(c *class) { c.quick = true })
 	t.update("XREAD,XREADGROUP,TS.READ", func(c *class) { c.blockOpt = true })
 	t.update("ROLE,LASTSAVE,CONFIG GET,CLIENT LIST,CLIENT NO-EVICT,SLOWLOG GET,SLOWLOG LEN,LATENCY LATEST,LATENCY HISTOGRAM,"+
 		"LATENCY HISTORY,MODULE LIST,ACL LIST,ACL USERS,ACL GETUSER", func(c *class) { c.policy, c.writes = replayAlways, false })

@@ -67,6 +67,12 @@ func receivePush(s *Session, start, rest []byte) {
 	}
 }
 
+// Subscribes reports whether s has subscriptions, or its next request changes them. Such a session should reconnect
+// before the others: redis-py does not await the reply to SUBSCRIBE before it causes a message on another connection.
+func Subscribes(s *Session) bool {
+	return s.Subscribed() || len(s.pending()) > 0 && s.pending()[0].kind == kindSubscribe
+}
+
 // mayMissMessages reports whether a subscriber could miss messages unnoticed by leaving its server now. A drain
 // stops the publishers, but does not wait for a slow subscriber.
 func mayMissMessages(s *Session, drained bool) bool {
