@@ -2,6 +2,7 @@ package proxy
 
 import (
 	"bytes"
+	"context"
 	"encoding/binary"
 	"encoding/gob"
 	"errors"
@@ -29,9 +30,17 @@ const (
 
 // handover is the state of a proxy that has ended.
 type handover struct {
-	Master  string
-	SavedAt time.Time
-	Ports   []savedPort
+	Master    string
+	SavedAt   time.Time
+	Ports     []savedPort
+	Sentinels []string // as configured at the start
+	Readers   []savedReplica
+}
+
+// savedReplica is a replica that was current enough for the read port.
+type savedReplica struct {
+	Addr, RunID, ReplID, Zone string
+	CurrentAt                 time.Time
 }
 
 type savedPort struct {
@@ -112,9 +121,11 @@ func (l *eventLoop) save(c *conn) bool {
 }
 
 // handOver passes on the clients that the event loops have saved.
-func (x *Proxy) handOver(parcel *fdstore.Parcel) {
+func (x *Proxy) handOver(ctx context.Context, parcel *fdstore.Parcel) {
 	defer parcel.Close()
-	h := handover{Master: x.opts.Master, SavedAt: time.Now()}
+	h := handover{Master: x.opts.Master, SavedAt: time.Now(), Sentinels: x.opts.Sentinels}
+	router := x.active().router
+	router.call(ctx, func() { h.Readers = router.pool.save() })
 	var sockets []int
 	for _, p := range x.ports {
 		saved := savedPort{Number: p.number(), ReadOnly: p.readOnly, Clock: h.SavedAt.Sub(p.started), Shared: p.loops[0].shared.SavePort()}
@@ -141,11 +152,14 @@ func (x *Proxy) handOver(parcel *fdstore.Parcel) {
 	}
 }
 
-// takeOver adopts the clients of the previous process. The event loops must not be running yet.
-func (x *Proxy) takeOver() {
+// inherit returns what the previous process has left, or nil. The routers must not be running yet.
+func (x *Proxy) inherit() (*handover, []net.Conn) {
+	if x.opts.Store == nil {
+		return nil, nil
+	}
 	state, sockets, err := x.opts.Store.Take()
 	if state == nil && err == nil {
-		return
+		return nil, nil
 	}
 	var h *handover
 	if err == nil {
@@ -159,11 +173,33 @@ func (x *Proxy) takeOver() {
 			nc.Close()
 		}
 		x.opts.Log.Warn().Err(err).Msg("Closed the client connections of the previous process")
-		return
+		return nil, nil
 	}
+	for _, side := range x.sides() {
+		side.router.pool.restore(h.Readers)
+	}
+	for _, saved := range h.Ports {
+		if i := x.portIndex(&saved); i >= 0 {
+			x.ports[i].loops[0].shared.RestorePort(saved.Shared)
+		}
+	}
+	return h, sockets
+}
+
+// portIndex returns the position in x.ports of the port that continues saved, or -1.
+func (x *Proxy) portIndex(saved *savedPort) int {
+	return slices.IndexFunc(x.ports, func(p *port) bool { return p.number() == saved.Number && p.readOnly == saved.ReadOnly })
+}
+
+// takeOver adopts the clients of the previous process. The event loops must not be running yet.
+func (x *Proxy) takeOver(h *handover, sockets []net.Conn) {
+	sameDeployment := slices.ContainsFunc(x.opts.Sentinels, func(addr string) bool { return slices.Contains(h.Sentinels, addr) })
 	adopted, total, gap := 0, len(sockets), max(time.Since(h.SavedAt), 0)
 	for _, saved := range h.Ports {
-		i := slices.IndexFunc(x.ports, func(p *port) bool { return p.number() == saved.Number && p.readOnly == saved.ReadOnly })
+		if !sameDeployment {
+			saved.MasterAddr = ""
+		}
+		i := x.portIndex(&saved)
 		if i >= 0 {
 			x.ports[i].restore(&saved, gap)
 		}
@@ -180,10 +216,9 @@ func (x *Proxy) takeOver() {
 		Msg("Took over the client connections of the previous process")
 }
 
-// restore continues the clock and the shared state of a port that has been down for gap.
+// restore continues the clock and the route of a port that has been down for gap.
 func (p *port) restore(saved *savedPort, gap time.Duration) {
 	p.started = time.Now().Add(-saved.Clock - gap)
-	p.loops[0].shared.RestorePort(saved.Shared)
 	addr := saved.MasterAddr
 	last := route{master: addr, servers: []string{addr}, inherited: true, identity: session.Master{Addr: addr, NoLoss: saved.NoLoss, Safe: saved.Safe}}
 	for _, l := range p.loops {

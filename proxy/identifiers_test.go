@@ -1,7 +1,10 @@
 package proxy_test
 
 import (
+	"context"
+	"errors"
 	"fmt"
+	"net"
 	"slices"
 	"strings"
 	"testing"
@@ -9,6 +12,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/proxy"
 	"github.com/vedette-ha/vedette/vedettetest"
 )
 
@@ -75,6 +79,33 @@ func TestStaleClientIDSelectsNoClient(t *testing.T) {
 		}
 		if !strings.Contains(other("CLIENT", "LIST").Text(), fmt.Sprintf("id=%d ", id)) || other("CLIENT", "KILL", "ID", id).Int != 1 {
 			t.Error("the same ID from the new master's CLIENT LIST has closed no client")
+		}
+	})
+}
+
+// A host that reboots refuses no connection. Its replica's cursors are invalid all the same.
+func TestScanRestartsWithItsReplica(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newProxiedSet(t)
+		s.startProxy(func(o *proxy.Options) {
+			o.DialServer = func(ctx context.Context, network, addr string) (net.Conn, error) {
+				nc, err := s.Dial(ctx, network, addr)
+				if err != nil {
+					return nil, errors.New("no route to host")
+				}
+				return nc, nil
+			}
+		})
+		s.connect(s.host.Dial, mainPort)("EVAL", "for i = 1, 1000 do redis.call('SET', i, i) end", 0)
+		time.Sleep(time.Second)
+		cursor := s.connect(s.host.Dial, readPort)("SCAN", 0, "COUNT", 400).Array[0].Text()
+		for _, replica := range s.Servers[1:] {
+			replica.Kill()
+			replica.Restart()
+		}
+		time.Sleep(30 * time.Second)
+		if keys := s.connect(s.host.Dial, readPort)("SCAN", cursor, "COUNT", 5000).Array[1].Array; len(keys) != 1000 {
+			t.Errorf("the scan continued on another process, and returned %d keys", len(keys))
 		}
 	})
 }

@@ -193,12 +193,13 @@ func (x *Proxy) Run(ctx context.Context) error {
 	if failure == nil {
 		fail(httpPort.Open(background, x.opts.HTTPPort, nil))
 	}
+	previous, sockets := x.inherit()
 	for _, side := range x.sides() {
 		helpers.Go(func() { side.router.run(background) })
 		helpers.Go(func() { side.relay.Run(background) })
 	}
-	if x.opts.Store != nil {
-		x.takeOver()
+	if previous != nil {
+		x.takeOver(previous, sockets)
 	}
 	for _, l := range loopsOf(x.ports) {
 		x.serving.Go(func() { fail(l.run(background)) })

@@ -32,6 +32,7 @@ type sample struct {
 	replID, replID2 string
 	offset          int64
 	zone            string // sampled only if the proxy has a zone
+	runID           string // sampled at least once per connection
 }
 
 func parseSample(at time.Time, text string) sample {
@@ -41,7 +42,7 @@ func parseSample(at time.Time, text string) sample {
 		offset = -1
 	}
 	return sample{at: at, master: s.Role == info.RoleMaster, linkUp: s.MasterLinkUp, syncing: s.Syncing, linkDownFor: s.MasterLinkDown,
-		replID: s.ReplID, replID2: s.ReplID2, offset: offset, zone: s.Placement.Zone}
+		replID: s.ReplID, replID2: s.ReplID2, offset: offset, zone: s.Placement.Zone, runID: s.RunID}
 }
 
 // replicaPool decides which replicas serve the read port. It does no I/O.
@@ -53,6 +54,7 @@ type replicaPool struct {
 	maxLag   time.Duration
 	history  []sample // the master's samples, oldest first, from maxLag before the last one
 	replicas map[string]*replica
+	runIDs   map[string]string // the last process at each address, even if it is no candidate now
 }
 
 type replica struct {
@@ -76,6 +78,7 @@ func (p *replicaPool) observeReplica(addr string, s sample) {
 		p.replicas[addr] = r
 	}
 	related := slices.ContainsFunc(p.history, func(m sample) bool { return m.replID == s.replID || m.replID == s.replID2 })
+	related = related || len(p.history) == 0 && s.replID == r.last.replID // see restore
 	// The replica's dataset was replaced, so earlier samples no longer show how current it is.
 	if !related || s.syncing || s.offset < r.last.offset {
 		r.currentAt = time.Time{}
@@ -85,6 +88,35 @@ func (p *replicaPool) observeReplica(addr string, s sample) {
 		if s.linkUp && m.replID == s.replID && m.offset <= s.offset {
 			r.currentAt = m.at
 		}
+	}
+}
+
+// observeProcess reports whether a replica has restarted. It then leaves the read port, because sessions that have
+// already reconnected take it for the previous process.
+func (p *replicaPool) observeProcess(addr, runID string) (restarted bool) {
+	previous := cmp.Or(p.runIDs[addr], runID)
+	if p.runIDs[addr] = cmp.Or(runID, previous); p.runIDs[addr] == previous {
+		return false
+	}
+	p.replicas[addr].currentAt = time.Time{}
+	return true
+}
+
+func (p *replicaPool) save() (saved []savedReplica) {
+	for addr, r := range p.replicas {
+		if r.eligible {
+			saved = append(saved, savedReplica{addr, p.runIDs[addr], r.last.replID, r.last.zone, r.currentAt})
+		}
+	}
+	return saved
+}
+
+// restore continues with the previous process's evidence, so that its clients need not use the master until the
+// lag has been measured again.
+func (p *replicaPool) restore(saved []savedReplica) {
+	for _, r := range saved {
+		p.runIDs[r.Addr] = r.RunID
+		p.replicas[r.Addr] = &replica{currentAt: r.CurrentAt, last: sample{replID: r.ReplID, zone: r.Zone}, eligible: true}
 	}
 }
 
@@ -176,14 +208,14 @@ type sampler struct {
 func (s *sampler) info(ctx context.Context) (text string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, s.opts.Timeout)
 	defer cancel()
+	sections := []string{"replication"} // Redis 6.2 accepts only one per command
+	if s.conn == nil || s.opts.Zone != "" {
+		sections = append(sections, "server")
+	}
 	if s.conn == nil {
 		if s.conn, err = client.Dial(ctx, "tcp", s.addr, s.opts.serverOptions()); err != nil {
 			return "", err
 		}
-	}
-	sections := []string{"replication"} // Redis 6.2 accepts only one per command
-	if s.opts.Zone != "" {
-		sections = append(sections, "server")
 	}
 	for _, section := range sections {
 		v, err := s.conn.Do(ctx, "INFO", section)

@@ -52,7 +52,7 @@ func newRouter(opts *Options, ports []*port, fail func(error)) *router {
 	return &router{opts: opts, id: rand.Text(), ports: ports, fail: fail, inbox: make(chan func()),
 		topology: newTopology(opts.Sentinels), links: map[string]context.CancelFunc{}, samplers: map[string]context.CancelFunc{},
 		listeners: map[string]context.CancelFunc{}, wakes: map[string]chan struct{}{}, prober: map[string]context.CancelFunc{},
-		pool: replicaPool{maxLag: opts.MaxLag, replicas: map[string]*replica{}}}
+		pool: replicaPool{maxLag: opts.MaxLag, replicas: map[string]*replica{}, runIDs: map[string]string{}}}
 }
 
 // run follows the sentinels until ctx is canceled.
@@ -145,8 +145,12 @@ func (d *router) observe(addr string, r report) {
 func (d *router) observeServer(addr string, s sample) {
 	if addr == d.topology.master().Addr {
 		d.pool.observeMaster(s)
-	} else {
-		d.pool.observeReplica(addr, s)
+	} else if d.pool.observeReplica(addr, s); d.pool.observeProcess(addr, s.runID) {
+		for _, p := range d.ports {
+			if p.readOnly { // sessions of the main port learn the run ID themselves
+				p.loops[0].shared.NoteRestart(addr)
+			}
+		}
 	}
 	d.publish()
 }
@@ -154,6 +158,9 @@ func (d *router) observeServer(addr string, s sample) {
 // readRoute derives the route of the read-only port from r, that of the main port. Reads are not paused
 // during a planned failover.
 func (d *router) readRoute(r route) route {
+	if r.master == "" { // so the candidates are unknown too
+		return r
+	}
 	readers := d.pool.choose(time.Now(), d.topology.masterSilentSince(), d.topology.replicas())
 	readers = d.pool.nearest(d.opts.Zone, readers)
 	if !slices.Equal(readers, d.readers) {

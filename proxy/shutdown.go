@@ -43,7 +43,7 @@ func (x *Proxy) shutDown(ctx context.Context) {
 		l.post(func() { l.beginSettling(ctx, parcel != nil) })
 	}
 	if x.serving.Wait(); parcel != nil {
-		x.handOver(parcel)
+		x.handOver(ctx, parcel)
 	}
 }
 

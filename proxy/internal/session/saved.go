@@ -3,6 +3,7 @@ package session
 import (
 	"crypto/sha1"
 	"errors"
+	"maps"
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/resp"
@@ -29,6 +30,7 @@ type Saved struct {
 
 	InputAt, StalledSince time.Duration
 	Outage, Unread        bool
+	HalfClosed            bool // the client's EOF directly followed its input
 
 	Credentials                 []string
 	WasReset, RESP3             bool
@@ -97,11 +99,14 @@ func Save(s *Session) *Saved {
 	if s.phase != Detached {
 		s.detach()
 	}
+	if s.stall.since == 0 && len(s.pending()) > 0 {
+		s.stall.since = max(s.now(), 1) // the hold timeout must end the session before its receipt expires
+	}
 	w := s.writes
 	v := &Saved{ClientAddr: s.cfg.ClientAddr, Secret: s.cfg.Secret,
 		Resumed: s.resumed, Generation: s.generation, TableID: s.tableID, LastAddr: s.lastAddr, Origin: s.origin.save(),
 		Input: s.in.Bytes(), Output: s.ToClient.Bytes(), First: s.first, Exposed: s.exposed,
-		InputAt: s.input.lastAt, StalledSince: s.stall.since, Outage: s.stall.outage, Unread: s.stall.unread,
+		InputAt: s.input.lastAt, StalledSince: s.stall.since, Outage: s.stall.outage, Unread: s.stall.unread, HalfClosed: s.input.closed && !s.input.late,
 		WritesEnd: w.end, WritesDurable: w.durable, WritesWaited: w.waited, WritesInDoubt: w.inDoubt, ListedOn: s.cursors.listedOn.save()}
 	for _, r := range s.pending()[:min(s.exposed+1, len(s.pending()))] {
 		saved := SavedRequest{NeverResend: r.policy == replayNever, BlockedBefore: r.blockedBefore, Stranded: r.stranded, Failures: r.failures, StartedAt: r.startedAt}
@@ -138,7 +143,7 @@ func (v *Saved) Restore(shared *Shared, cfg Config) (*Session, error) {
 	cfg.ClientAddr, cfg.Secret = v.ClientAddr, v.Secret
 	s := New(shared, cfg)
 	s.resumed, s.generation, s.tableID, s.lastAddr, s.origin = v.Resumed, v.Generation, v.TableID, v.LastAddr, v.Origin.restore()
-	s.input.lastAt, s.stall = v.InputAt, stall{since: v.StalledSince, outage: v.Outage, unread: v.Unread}
+	s.input, s.stall = input{lastAt: v.InputAt, closed: v.HalfClosed}, stall{since: v.StalledSince, outage: v.Outage, unread: v.Unread}
 	s.writes = writeHistory{end: v.WritesEnd, durable: v.WritesDurable, waited: v.WritesWaited, inDoubt: v.WritesInDoubt}
 	s.ToClient.buf, s.cursors.listedOn = v.Output, v.ListedOn.restore()
 	for i, id := range v.Identifiers {
@@ -204,7 +209,7 @@ func (v *Saved) restoreState(c *connState, shared *Shared) bool {
 func (sh *Shared) SavePort() SavedPort {
 	port := sh.lock()
 	defer port.Unlock()
-	v := SavedPort{Restarts: port.restarts, CursorOrigin: port.cursorOrigin.save(), SwitchedAt: port.switchedAt}
+	v := SavedPort{Restarts: maps.Clone(port.restarts), CursorOrigin: port.cursorOrigin.save(), SwitchedAt: port.switchedAt}
 	for _, sc := range port.scripts.all() {
 		v.Scripts = append(v.Scripts, sc.body)
 	}

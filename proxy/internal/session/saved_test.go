@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 )
 
 func viaGob[T any](t *testing.T, v T) (decoded T) {
@@ -82,4 +83,20 @@ func FuzzSavedSession(f *testing.F) {
 			s.FromServer(encode("role master"))
 		}
 	})
+}
+
+// The successor reads a client's EOF again, and much later. That does not turn a half-close into a timeout.
+func TestHalfCloseSurvivesAHandover(t *testing.T) {
+	a := startVedette(t)
+	for gap, reply := range map[time.Duration]string{2 * HalfCloseDelay: "1", 2 * maxOrdinaryStall: "MASTERDOWN"} {
+		d := drive(t, a, Config{})
+		d.want("PING", "PONG")
+		BeginStop(d.Session).Settle(true, false)
+		d.FromClient(encode("INCR n"))
+		d.ClientEOF()
+		d.handOver()
+		d.shared.Now += gap
+		d.ClientEOF()
+		d.want("", reply)
+	}
 }

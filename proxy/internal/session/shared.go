@@ -98,7 +98,7 @@ func (sh *Shared) lock() *portState {
 // NoteNewMaster records that the master has just been replaced or restarted.
 func (sh *Shared) NoteNewMaster() { sh.settlingUntil = sh.Now + settleTime }
 
-// NoteRestart records that the process at addr has ended.
+// NoteRestart records that the process at addr has ended. Any goroutine may call it.
 func (sh *Shared) NoteRestart(addr string) {
 	port := sh.lock()
 	defer port.Unlock()
