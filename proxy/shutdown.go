@@ -13,12 +13,11 @@ import (
 // A shutdown has the two steps of [session.Stop]. Clients wait or are refused only during the second, so everything
 // that can take long belongs to the first.
 
-const (
-	// settleTime is how long the second step lets pipelines and transactions continue.
-	settleTime = 100 * time.Millisecond
-	// maxHandoverDelay limits the second step while other clients wait for their handover.
-	maxHandoverDelay = time.Second
-)
+// settleTime is how long the second step lets pipelines and transactions continue.
+const settleTime = 100 * time.Millisecond
+
+// maxHandoverDelay limits the second step while other clients wait for their handover.
+func (o *Options) maxHandoverDelay() time.Duration { return max(o.DrainTimeout/10, time.Second) }
 
 // shutDown returns once the event loops have ended.
 func (x *Proxy) shutDown(ctx context.Context) {
@@ -76,7 +75,7 @@ func (l *eventLoop) beginSettling(ctx context.Context, handover bool) {
 	st := &l.stop
 	st.handover, st.overdueAt = handover, l.now()+settleTime
 	if st.deadline = max(st.deadline, st.overdueAt+settleTime); handover && l.opts.TLSHandshake == nil {
-		st.deadline = min(st.deadline, l.now()+maxHandoverDelay)
+		st.deadline = min(st.deadline, l.now()+l.opts.maxHandoverDelay())
 	}
 	l.beginStep(settling)
 	l.updateDirty()
@@ -145,7 +144,7 @@ func (l *eventLoop) unblockClients(ctx context.Context) {
 	l.stop.overdueAt = l.stop.deadline
 	addr, options := l.route.master, l.upstream().serverOptions()
 	l.dialer.running.Go(func() {
-		ctx, cancel := context.WithTimeout(ctx, maxHandoverDelay)
+		ctx, cancel := context.WithTimeout(ctx, l.opts.maxHandoverDelay())
 		defer cancel()
 		defer l.post(func() { l.stop.overdueAt = l.now() + settleTime })
 		c, err := client.Dial(ctx, "tcp", addr, options)

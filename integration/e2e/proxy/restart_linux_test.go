@@ -68,10 +68,10 @@ func TestRestartsAreInvisible(t *testing.T) {
 	harness.Must(t, err)
 	defer nc.Close()
 	local, reader := harness.NewClient(t, nc), harness.Dial(t, harness.At("127.0.0.1:"+readPort))
-	pipeline, producer, worker, idle, partial, blocked, slow := dial(), dial(), dial(), dial(), dial(), dial(), dial()
+	pipeline, producer, worker, idle, partial, blocked := dial(), dial(), dial(), dial(), dial(), dial()
 	sha := idle.Do("SCRIPT", "LOAD", "return 7").Text
 	harness.Must(t, errors.Join(exchange(idle, "SELECT 3\r\nMULTI\r\nINCR queued\r\n", "OK", "OK", "QUEUED"), exchange(partial, "*2\r\n$4\r\nINCR\r\n$4\r\nha"),
-		exchange(blocked, "XREAD BLOCK 0 STREAMS s 0\r\n"), exchange(slow, "SETRANGE large 9000000 x\r\nGET large\r\nINCR behind\r\n", 9000001)))
+		exchange(blocked, "XREAD BLOCK 0 STREAMS s 0\r\n")))
 	subscriber, publisher := dial(), harness.Dial(t, s.AddProxy().Process)
 	subscriber.Do("SUBSCRIBE", "news")
 	await, stop := repeat(t,
@@ -103,15 +103,27 @@ func TestRestartsAreInvisible(t *testing.T) {
 	await()
 	dial().Do("XADD", "s", "*", "field", "entry")
 	harness.Must(t, errors.Join(exchange(idle, "EVALSHA "+sha+" 0\r\nEXEC\r\nMOVE queued 0\r\n", "QUEUED", ":1\r\n:7", 1), exchange(partial, "lf\r\n", 1),
-		exchange(blocked, "", "entry"), exchange(slow, "", "x", 1), exchange(subscriber, "", 0, 1, 2, 3)))
+		exchange(blocked, "", "entry"), exchange(subscriber, "", 0, 1, 2, 3)))
 	harness.Equal(t, x.Disconnects(), "")
+}
+
+// No server stores such a reply, so the proxy must read it before it exits, although the client does not.
+func TestRestartInTheMiddleOfALargeReply(t *testing.T) {
+	harness.Parallel(t)
+	s := harness.StartServers(t, harness.Plain, harness.Replicas(0))
+	s.AddSentinel(harness.Vedette)
+	x := s.AddRestartableProxy("--drain-timeout", "10m")
+	c := harness.Dial(t, x.Process)
+	harness.Must(t, exchange(c, "SETRANGE large 20000000 x\r\nGET large\r\nINCR behind\r\n", 20000001))
+	x.HandOver()
+	harness.Must(t, exchange(c, "", "x", 1))
 }
 
 func TestRestartWithRedisAndWithoutSentinels(t *testing.T) {
 	harness.Parallel(t)
 	redis := harness.Need(t, "redis-server")
 	s := harness.StartSet(t, harness.Plain, harness.Servers(redis, redis))
-	x := s.AddRestartableProxy()
+	x := s.AddRestartableProxy("--drain-timeout", "10m")
 	worker, producer, subscriber := harness.Dial(t, x.Process), harness.Dial(t, x.Process), harness.Dial(t, x.Process)
 	subscriber.Do("SUBSCRIBE", "news")
 	worker.Send("BLPOP", "jobs", "0")
