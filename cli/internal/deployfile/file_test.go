@@ -64,7 +64,7 @@ func TestErrorsNameTheLine(t *testing.T) {
 		{"maxmemory: 4gb", "port: 7000", "line 5: port cannot"},
 		{"maxmemory: 4gb", "quorum: 4", "3 hosts cannot reach"},
 		{"+@read", ">hunter2", "line 6: the rules of reports concern passwords"},
-		{"reports", "sentinel", "line 6: Vedette itself"},
+		{"reports", "sentinel", "line 6: the user sentinel belongs"},
 		{"reports", "../x", "line 6: the user name"},
 		{"app1.example.com", "'a;b'", "line 2: \"a;b\" is not a host name"},
 		{"app1.example.com", "{host: a, ssh: -v}", "line 2: \"-v\" is not"},

@@ -105,7 +105,7 @@ func CheckUser(name string, rules []string) error {
 	}
 	switch {
 	case name != desired.DefaultUser && slices.ContainsFunc(reference.ServerUsers(), func(u reference.User) bool { return u.Name == name }):
-		return fmt.Errorf("Vedette itself logs in as %s; choose another name", name)
+		return fmt.Errorf("the user %s belongs to Vedette; choose another name", name)
 	case len(rules) == 0:
 		return fmt.Errorf(`the user %s needs rules, such as "+@read ~*"`, name)
 	case slices.ContainsFunc(rules, isPassword):
