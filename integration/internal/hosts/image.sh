@@ -31,10 +31,10 @@ configure() {
 	: >/etc/apt/sources.list
 	rm -f /var/lib/dbus/machine-id
 
-	# Each fleet has its own key. It admits root, and deploy, who may use sudo.
+	# Each fleet has its own key. It admits root, and deploy, who may use sudo. Their tools tolerate a busy machine.
 	useradd --create-home --shell /bin/bash --password '*' deploy
 	echo 'deploy ALL=(ALL) NOPASSWD: ALL' >/etc/sudoers.d/deploy
-	printf '%s\n' 'AuthorizedKeysFile /etc/ssh/fleet.pub' 'UsePAM no' >/etc/ssh/sshd_config.d/fleet.conf
+	printf '%s\n' 'AuthorizedKeysFile /etc/ssh/fleet.pub' 'UsePAM no' 'SetEnv VEDETTE_TIMEOUT=10s' >/etc/ssh/sshd_config.d/fleet.conf
 
 	# systemd needs its cgroup subtree writable, and shared mounts for the units' sandboxes. The fleet adds eth0.
 	install /dev/stdin /boot.sh <<'END'
