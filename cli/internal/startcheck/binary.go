@@ -73,8 +73,14 @@ func (b *Binary) Rejects(ctx context.Context, args ...string) bool {
 	if st, err := os.Stat(b.path); err == nil && os.SameFile(st, b.running) {
 		return false
 	}
-	_, err := b.run(ctx, "", args...)
-	return err != nil && !Inconclusive(err)
+	// systemd sends SIGTERM to the whole service, which can reach a child that was started in response to it.
+	for range 3 {
+		if _, err := b.run(ctx, "", args...); err == nil || Inconclusive(err) {
+			return false
+		}
+		time.Sleep(20 * time.Millisecond)
+	}
+	return true
 }
 
 func (b *Binary) run(ctx context.Context, stdin string, args ...string) (string, error) {
