@@ -54,6 +54,7 @@ func (c *session) becomeTunnel() {
 	}
 	t.user, t.authenticated, t.lastCmd, t.attrs.Name = c.user, true, c.lastCmd, "vedette-tunnel"
 	s.addSession(t)
+	s.proxies.TunnelOpened()
 }
 
 func (c *session) isTunnel() bool {

@@ -167,11 +167,36 @@ func TestOnlyACapableSuccessorInherits(t *testing.T) {
 	installed := filepath.Join(t.TempDir(), "vedette")
 	x.Args[slices.Index(x.Args, harness.Vedette)] = installed
 	x.Kill()
-	for successor, inherits := range map[string]bool{`exec ` + harness.Vedette + ` "$@"`: true, "exit 2": false} {
+	for successor, inherits := range map[string]bool{`exec ` + harness.Vedette + ` "$@"`: true, "exit 2": false, "mkdir signaled || exit 0; kill $$": true} {
 		harness.Must(t, errors.Join(os.RemoveAll(installed), os.Symlink(harness.Vedette, installed)))
 		x.StartFromStore()
 		harness.Must(t, errors.Join(os.Remove(installed), os.WriteFile(installed, []byte("#!/bin/sh\n"+successor), 0o700)))
 		harness.Equal(t, x.Stop(), 0)
 		harness.Equal(t, len(x.Store.Files()) > 0, inherits)
 	}
+}
+
+// The master that creates the session table has its ID only in memory until a session writes. It must still keep
+// messages after it has restarted as a replica.
+func TestRestartedFormerMasterKeepsMessages(t *testing.T) {
+	harness.Parallel(t)
+	s := harness.StartSet(t)
+	x, former := s.AddProxy(), s.Servers[0]
+	c := harness.Dial(t, x.Process)
+	c.Do("PING")
+	harness.Eventually(t, func() error {
+		return harness.Dial(t, s.Sentinels[0]).Try([]string{"SENTINEL", "FAILOVER", harness.MasterName}, "+OK")
+	})
+	harness.Eventually(t, func() error { return harness.CheckIsReplica(former) })
+	harness.Equal(t, c.Do("SET", "k", "v").Text, "OK")
+	former.Stop()
+	former.Restart()
+	harness.Eventually(t, func() error {
+		c.Do("PUBLISH", "news", "text")
+		r, err := harness.Query(former, "INFO", "replication")
+		if kept := harness.InfoFields(r.Text)["proxy_messages_bytes"]; kept == "" || kept == "0" {
+			return fmt.Errorf("the server keeps no messages: %s %v", r.Text, err)
+		}
+		return nil
+	})
 }

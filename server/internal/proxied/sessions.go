@@ -46,6 +46,7 @@ type Sessions struct {
 	cfg  *config.Config
 	loop *loop.Loop
 
+	used     bool // see InUse
 	table    resume.Table
 	attached map[resume.ID]*Session
 	// terminated holds the sessions that this server closed on purpose, and when. It is not replicated.
@@ -177,6 +178,7 @@ func (p *Sessions) RoleChanged(master bool) {
 // table's ID changed.
 func (p *Sessions) Apply(message []byte) (newID bool) {
 	before := p.table.ID()
+	p.used = true
 	p.table.Apply(message, p.loop.TurnMono)
 	return p.table.ID() != before
 }
@@ -187,8 +189,12 @@ func (p *Sessions) Snapshot() iter.Seq[[]byte] { return p.table.Snapshot() }
 // Clear empties the table, when the dataset that it describes is discarded.
 func (p *Sessions) Clear() { p.table.Clear() }
 
-// InUse reports whether a proxy has opened a session on this server, or on a master of its dataset.
-func (p *Sessions) InUse() bool { return p.attached != nil || p.table.ID() != resume.ID{} }
+// InUse reports whether a proxy has used this server, or a master of its dataset. The table's ID does not suffice: a
+// master that was demoted before any session wrote lacks it after a restart.
+func (p *Sessions) InUse() bool { return p.used || p.attached != nil }
+
+// TunnelOpened records a tunnel. Proxies with clients keep one to each replica.
+func (p *Sessions) TunnelOpened() { p.used = true }
 
 // TableMemory returns the size of the table in bytes.
 func (p *Sessions) TableMemory() int64 { return p.table.Memory() }
