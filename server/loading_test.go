@@ -5,6 +5,7 @@ import (
 
 	"fmt"
 	"net"
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -92,5 +93,23 @@ func TestLoadSwapDB(t *testing.T) {
 		replica.want("SAVE", "LOADING Redis is loading the dataset in memory")
 		replica.waitInSync(master)
 		replica.want("STRLEN key0", "100000")
+	})
+}
+
+// A replica's AOF has its master's messages. Old hello messages would bring removed sentinels back.
+func TestLoadingDeliversNoMessages(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T, startServer starter) {
+		dir := t.TempDir()
+		if err := os.WriteFile(filepath.Join(dir, "appendonly.aof"), append(request("SET", "k", "v"), request("PUBLISH", "news", "old")...), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		n := startServer(t, func(c *config.Config) { c.Dir, c.AppendOnly, c.EnableDebugCommand = dir, true, config.ActionYes })
+		eventually(t, "the AOF is loaded", func() bool { return n.info("loading") == "0" })
+		subscriber := n.newClient()
+		subscriber.do("SUBSCRIBE news")
+		n.want("DEBUG LOADAOF", "OK")
+		if got := subscriber.doFlat("PING"); !strings.Contains(got, "pong") {
+			t.Errorf("the subscriber got %s", got)
+		}
 	})
 }

@@ -99,6 +99,9 @@ func (s *Server) cmdSPublish(ctx *command.Ctx) error {
 // then waits like a writer, so that the next master has it too. The deliveries do not wait.
 func publish(c *session, m replay.Message, hello bool) (n int) {
 	s := c.srv
+	if s.replaying { // a replica's AOF has messages that were delivered long ago
+		return 0
+	}
 	deliver := func() {
 		if m.Sharded {
 			n = s.pubsub.PublishShard(m.Channel, m.Text)
