@@ -88,7 +88,8 @@ func (h Host) explain(stderr string, err error) error {
 	case strings.Contains(text, "sudo: a password") || strings.Contains(text, "sudo: not found"):
 		text += "; log in as root, or allow sudo without a password"
 	}
-	return errors.New(strings.TrimPrefix(text, "vedette: "))
+	// That assurance of a remote command does not hold for the caller's earlier steps.
+	return errors.New(strings.TrimSuffix(strings.TrimPrefix(text, "vedette: "), "\nNothing was changed"))
 }
 
 // LockedError names the holder of a lock.

@@ -106,6 +106,8 @@ func (p *planner) change(item desired.Item, value string) string {
 		return ""
 	case item.Kind == desired.KindUser && !exists:
 		return fmt.Sprintf("create the %s with %q; its password is in %s/%s", item, value, p.s.Path, PasswordFile(item.Name))
+	case item.Kind == desired.KindUser && item.Name == "default":
+		p.note("Applications log in as the user default. Commands outside its new rules will fail with NOPERM.")
 	case item.Kind == desired.KindSetting && deployfile.IsImmutable(item.Name):
 		p.refuse("a server reads %s only when it starts. Change it in /var/lib/vedette/server.conf on each host and in server_settings of %s/deployment.json, "+
 			"and run vedette restart", item.Name, p.s.Path)
