@@ -222,7 +222,7 @@ func (p *port) restore(saved *savedPort, gap time.Duration) {
 	addr := saved.MasterAddr
 	last := route{master: addr, servers: []string{addr}, inherited: true, identity: session.Master{Addr: addr, NoLoss: saved.NoLoss, Safe: saved.Safe}}
 	for _, l := range p.loops {
-		l.started, l.shared.Now, l.stall = p.started, saved.Clock+gap, loopStall{gap, saved.Clock + gap}
+		l.started, l.shared.Now, l.stall = p.started, saved.Clock+gap, loopStall{gap, saved.Clock + gap, saved.Clock + gap}
 		if addr == "" || p.opts.MigrateTo != nil || gap > p.opts.HoldTimeout {
 			continue
 		}

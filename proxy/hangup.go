@@ -15,8 +15,9 @@ const (
 	// minClientTimeout is the shortest wait after which a close may be a timeout.
 	minClientTimeout = 5 * time.Millisecond
 	// oneWayPatience is how long requests may be delayed whose client has closed without waiting for any reply.
-	// It exceeds the pause of a restart.
 	oneWayPatience = 500 * time.Millisecond
+	// maxRestartTime is the age up to which input that arrived during a handover counts as current.
+	maxRestartTime = 2 * time.Second
 )
 
 // hangup describes a client that sends nothing more.
@@ -80,6 +81,8 @@ func (l *eventLoop) inputIsOutdated(c *conn) bool {
 	}
 	if c.listenedAt != 0 {
 		unreadFor = min(unreadFor, l.now()-c.listenedAt)
+	} else if at := l.stall.tookOverAt; at != 0 && l.now()-at < oneWayPatience && unreadFor < maxRestartTime && c.hangup.waited < session.HalfCloseDelay {
+		return false
 	}
 	if unreadFor >= session.HalfCloseDelay {
 		c.inspectPeer()
@@ -113,12 +116,15 @@ func (l *eventLoop) cancelIfAbandoned(c *conn) {
 }
 
 // loopStall is the last time that an event loop did not run when it should have.
-type loopStall struct{ length, endedAt time.Duration }
+type loopStall struct {
+	length, endedAt time.Duration
+	tookOverAt      time.Duration // when it continued a previous process, or 0
+}
 
 // observe takes the start times of two consecutive iterations, and the poll timeout between them.
 func (s *loopStall) observe(previous, now, timeout time.Duration) {
 	if timeout >= 0 && now-previous-timeout >= session.HalfCloseDelay {
-		*s = loopStall{now - previous, now}
+		s.length, s.endedAt = now-previous, now
 	}
 }
 

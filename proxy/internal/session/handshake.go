@@ -214,7 +214,7 @@ func (s *Session) checkServer(hello resp.Value) bool {
 		s.phase, s.link.needsAuth, s.closedBy, s.retriedLogin = Connected, true, "", true
 	case !s.link.Reconfigured && (s.closedBy == s.link.Server || s.closedBy == s.link.Server+role.Text()):
 		s.Close(ServerClosed)
-	case code == "NOAUTH" && s.origin != origin{}:
+	case code == "NOAUTH" && s.origin != origin{} && (!s.state.wasReset || s.Subscribed() || s.inDoubt(replayWithProof)):
 		s.Close(StateLost) // this server requires a password, but the previous one did not
 	case code == "NOAUTH":
 		s.phase, s.link.needsAuth, s.closedBy = Connected, true, ""

@@ -100,3 +100,16 @@ func TestHalfCloseSurvivesAHandover(t *testing.T) {
 		d.want("", reply)
 	}
 }
+
+// A pool may send RESET when it takes a connection back, and log in again when it lends it.
+func TestLoggedOutSessionIsHandedOver(t *testing.T) {
+	n := startVedette(t)
+	n.want("CONFIG SET requirepass pw", "OK")
+	d := drive(t, n, Config{})
+	d.want("AUTH pw; INCR n; RESET", "OK; 1; RESET")
+	d.handOver()
+	d.want("GET n; AUTH pw; INCR n", "NOAUTH; OK; 2")
+	d.send("INCR n")
+	d.handOver()
+	d.want("GET n", "3; 3")
+}
