@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
-	"net"
 	"slices"
 	"time"
 
@@ -153,7 +152,7 @@ func (x *Proxy) handOver(ctx context.Context, parcel *fdstore.Parcel) {
 }
 
 // inherit returns what the previous process has left, or nil. The routers must not be running yet.
-func (x *Proxy) inherit() (*handover, []net.Conn) {
+func (x *Proxy) inherit() (*handover, []int) {
 	if x.opts.Store == nil {
 		return nil, nil
 	}
@@ -169,9 +168,7 @@ func (x *Proxy) inherit() (*handover, []net.Conn) {
 		err = fmt.Errorf("they were clients of the master %q", h.Master)
 	}
 	if err != nil {
-		for _, nc := range sockets {
-			nc.Close()
-		}
+		fdstore.Close(sockets...)
 		x.opts.Log.Warn().Err(err).Msg("Closed the client connections of the previous process")
 		return nil, nil
 	}
@@ -192,7 +189,7 @@ func (x *Proxy) portIndex(saved *savedPort) int {
 }
 
 // takeOver adopts the clients of the previous process. The event loops must not be running yet.
-func (x *Proxy) takeOver(h *handover, sockets []net.Conn) {
+func (x *Proxy) takeOver(h *handover, sockets []int) {
 	sameDeployment := slices.ContainsFunc(x.opts.Sentinels, func(addr string) bool { return slices.Contains(h.Sentinels, addr) })
 	adopted, total, gap := 0, len(sockets), max(time.Since(h.SavedAt), 0)
 	for _, saved := range h.Ports {
@@ -204,10 +201,10 @@ func (x *Proxy) takeOver(h *handover, sockets []net.Conn) {
 			x.ports[i].restore(&saved, gap)
 		}
 		for n, c := range saved.Clients {
-			if i >= 0 && x.ports[i].loops[n%len(x.ports[i].loops)].adopt(c, sockets[n]) {
+			if i < 0 {
+				fdstore.Close(sockets[n])
+			} else if x.ports[i].loops[n%len(x.ports[i].loops)].adopt(c, sockets[n]) {
 				adopted++
-			} else {
-				sockets[n].Close()
 			}
 		}
 		sockets = sockets[len(saved.Clients):]
@@ -237,16 +234,20 @@ func (p *port) restore(saved *savedPort, gap time.Duration) {
 }
 
 // adopt adds a client of the previous process, unless the port no longer accepts such a client.
-func (l *eventLoop) adopt(saved savedClient, nc net.Conn) bool {
-	_, isTCP := nc.(*net.TCPConn)
-	if isTCP && l.opts.TLSHandshake != nil || !saved.Local && l.opts.isLocal() && len(l.opts.LoadBalancers) == 0 {
-		return false
+// It takes ownership of fd.
+func (l *eventLoop) adopt(saved savedClient, fd int) bool {
+	c := &conn{local: saved.Local, served: true}
+	c.client = &socket{owner: c}
+	var err error
+	if c.client.Conn, err = l.poller.Adopt(fd, c.client); err == nil {
+		c.session, err = saved.Session.Restore(l.shared, l.sessionConfig())
 	}
-	s, err := saved.Session.Restore(l.shared, l.sessionConfig())
-	if err != nil {
+	if err != nil || !c.client.Unix() && l.opts.TLSHandshake != nil || !saved.Local && l.opts.isLocal() && len(l.opts.LoadBalancers) == 0 {
+		c.client.close()
 		return false
 	}
 	l.port.clients.Add(1)
 	l.clients.Add(1)
-	return l.register(&conn{session: s, local: saved.Local, served: true}, nc)
+	l.register(c)
+	return true
 }

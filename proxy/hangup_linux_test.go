@@ -30,8 +30,9 @@ func TestOneWayWriteSurvivesAShortRestart(t *testing.T) {
 		must(err)
 		l := p.loops[0]
 		l.shared.Now, l.stall = now, stall
-		c := &conn{session: session.New(l.shared, session.Config{})}
-		l.register(c, nc)
+		c := &conn{session: session.New(l.shared, session.Config{}), client: new(socket)}
+		must(c.client.open(l.poller, nc, c))
+		l.register(c)
 		for !l.poller.HungUp(c.client.Conn) {
 			_, err = l.poller.Wait(nil, time.Second)
 			must(err)

@@ -236,28 +236,27 @@ func (l *eventLoop) add(nc net.Conn) {
 	cfg := l.sessionConfig()
 	cfg.ClientAddr, cfg.Secret, cfg.CertificateNames = clientAddr(nc), rand.Text(), string(tlsconfig.ClientNamesOf(nc))
 	_, secured := nc.(*tls.Conn)
-	if l.register(&conn{session: session.New(l.shared, cfg), local: frontend.IsLocal(nc), secured: secured}, nc) {
-		l.symptoms.clients.Connected(cfg.ClientAddr)
+	c := &conn{session: session.New(l.shared, cfg), client: new(socket), local: frontend.IsLocal(nc), secured: secured}
+	if err := c.client.open(l.poller, nc, c); err != nil {
+		l.opts.Log.Warn().Err(err).Msg("Failed to register a client connection")
+		l.release()
+		return
 	}
+	l.symptoms.clients.Connected(cfg.ClientAddr)
+	l.register(c)
 }
 
 func (l *eventLoop) sessionConfig() session.Config {
 	return session.Config{ReadOnly: l.readOnly, CloseSubscribers: l.opts.CloseSubscribers}
 }
 
-// register starts serving c, which is already counted as a client, on nc.
-func (l *eventLoop) register(c *conn, nc net.Conn) bool {
-	c.client, c.server, c.clientAddr = new(socket), new(socket), c.session.ClientAddr()
-	if err := c.client.open(l.poller, nc, c); err != nil {
-		l.opts.Log.Warn().Err(err).Msg("Failed to register a client connection")
-		l.release()
-		return false
-	}
+// register starts serving c, which is already counted as a client.
+func (l *eventLoop) register(c *conn) {
+	c.server, c.clientAddr = new(socket), c.session.ClientAddr()
 	c.session.Hold(l.route.draining)
 	l.conns.Set(c, struct{}{})
 	l.stats.Accepted++
 	l.touch(c)
-	return true
 }
 
 // release stops counting a client.

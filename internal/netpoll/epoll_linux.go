@@ -278,6 +278,26 @@ func (p *Poller) Add(nc net.Conn, owner any) (Conn, error) {
 	return s, nil
 }
 
+// Adopt is like Add for a descriptor that another process has used in this way. It takes ownership of fd, and needs a
+// tenth of the system calls. The result does not know its addresses.
+func (p *Poller) Adopt(fd int, owner any) (Conn, error) {
+	e, ok := p.w.(*epoll)
+	if !ok {
+		unix.Close(fd)
+		return nil, errors.ErrUnsupported
+	}
+	domain, err := unix.GetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_DOMAIN)
+	s := &socket{native: &fdConn{fd: fd, events: unix.EPOLLIN | unix.EPOLLRDHUP, unix: domain == unix.AF_UNIX}, pool: e.pool, fd: int32(fd)}
+	if err == nil {
+		err = e.pool.add(s, owner)
+	}
+	if err != nil {
+		s.native.Close()
+		return nil, err
+	}
+	return s, nil
+}
+
 func newFDConn(sc syscall.Conn, nc net.Conn) (*fdConn, error) {
 	rc, err := sc.SyscallConn()
 	if err != nil {

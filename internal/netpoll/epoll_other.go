@@ -2,7 +2,10 @@
 
 package netpoll
 
-import "net"
+import (
+	"errors"
+	"net"
+)
 
 // NewPoller returns a poller that uses a reader and a writer goroutine per connection.
 func NewPoller() (*Poller, error) { return NewChannelPoller(), nil }
@@ -23,3 +26,6 @@ func (p *Poller) socketHungUp(Conn) bool { return false }
 
 // Loads returns nil: I/O threads exist only on Linux.
 func (p *Poller) Loads() []ThreadStats { return nil }
+
+// Adopt fails: only Linux hands over connections.
+func (p *Poller) Adopt(int, any) (Conn, error) { return nil, errors.ErrUnsupported }

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"math"
-	"net"
 	"os"
 	"slices"
 
@@ -90,7 +89,7 @@ func (p *Parcel) Close() { p.sender.Close() }
 
 // Take returns what the previous process has passed to [Parcel.Fill], if anything. If that process died meanwhile,
 // the last connections are missing. Take also closes the stored listeners that [Store.Listen] has not claimed.
-func (s *Store) Take() (state []byte, conns []net.Conn, err error) {
+func (s *Store) Take() (state []byte, conns []int, err error) {
 	s.dropListeners()
 	for f := s.claim(parcelName); f != nil; f = s.claim(parcelName) {
 		if state == nil && err == nil {
@@ -103,42 +102,34 @@ func (s *Store) Take() (state []byte, conns []net.Conn, err error) {
 }
 
 // unpack empties a parcel. After an error, it closes all connections.
-func unpack(parcel *os.File) (state []byte, conns []net.Conn, err error) {
+func unpack(parcel *os.File) (state []byte, conns []int, err error) {
 	for {
-		tag, files, failure := receive(parcel)
+		tag, fds, failure := receive(parcel)
 		switch err = errors.Join(err, failure); {
 		case err != nil, tag == 0:
-		case tag == stateTag && state == nil && len(files) > 0:
-			state, err = io.ReadAll(io.NewSectionReader(files[0], 0, math.MaxInt64))
+		case tag == stateTag && state == nil && len(fds) > 0:
+			f := os.NewFile(uintptr(fds[0]), "state")
+			state, err = io.ReadAll(io.NewSectionReader(f, 0, math.MaxInt64))
+			f.Close()
+			fds = fds[1:]
 		case tag == connsTag && state != nil:
-			conns, err = appendConns(conns, files)
+			conns, fds = append(conns, fds...), nil
 		default:
 			err = errIncomplete
 		}
-		if closeAll(files); tag == 0 {
+		if Close(fds...); tag == 0 {
 			break
 		}
 	}
 	if err != nil {
-		closeAll(conns)
+		Close(conns...)
 		return nil, nil, err
 	}
 	return state, conns, nil
 }
 
-func appendConns(conns []net.Conn, files []*os.File) ([]net.Conn, error) {
-	for _, f := range files {
-		nc, err := net.FileConn(f)
-		if err != nil {
-			return conns, err
-		}
-		conns = append(conns, nc)
-	}
-	return conns, nil
-}
-
 // receive returns the next message of a parcel. The tag is 0 if there is none.
-func receive(parcel *os.File) (tag byte, files []*os.File, err error) {
+func receive(parcel *os.File) (tag byte, fds []int, err error) {
 	data, control := make([]byte, 1), make([]byte, unix.CmsgSpace(4*maxRights))
 	_, n, flags, _, err := unix.Recvmsg(descriptor(parcel), data, control, receiveFlags)
 	if err == unix.EAGAIN {
@@ -149,23 +140,22 @@ func receive(parcel *os.File) (tag byte, files []*os.File, err error) {
 	if flags&unix.MSG_CTRUNC != 0 {
 		err = fmt.Errorf("%w: too many open files", errIncomplete)
 	}
-	return data[0], Attached(control[:n], parcelName), err
+	return data[0], Attached(control[:n]), err
 }
 
-// Attached returns the descriptors in the control data of a message, as files with the given name.
-func Attached(control []byte, name string) (files []*os.File) {
+// Attached returns the descriptors in the control data of a message.
+func Attached(control []byte) (fds []int) {
 	messages, _ := unix.ParseSocketControlMessage(control) // the kernel has written them
 	for _, m := range messages {
-		fds, _ := unix.ParseUnixRights(&m)
-		for _, fd := range fds {
-			files = append(files, os.NewFile(uintptr(fd), name))
-		}
+		rights, _ := unix.ParseUnixRights(&m)
+		fds = append(fds, rights...)
 	}
-	return files
+	return fds
 }
 
-func closeAll[T io.Closer](list []T) {
-	for _, c := range list {
-		c.Close()
+// Close closes descriptors.
+func Close(fds ...int) {
+	for _, fd := range fds {
+		unix.Close(fd)
 	}
 }

@@ -74,7 +74,8 @@ func TestParcelIsTakenOnceAndInOrder(t *testing.T) {
 	if string(state) != "state" || len(conns) != len(fds) {
 		t.Fatalf("took %q and %d connections: %v", state, len(conns), err)
 	}
-	for i, nc := range conns {
+	for i, fd := range conns {
+		nc := os.NewFile(uintptr(fd), "")
 		if got := string(must(io.ReadAll(nc))); got != fmt.Sprint(i) {
 			t.Errorf("connection %s is at position %d", got, i)
 		}

@@ -45,8 +45,8 @@ func (m *Manager) serve(c *net.UnixConn, limit int) {
 			return
 		}
 		request, name, _ := strings.Cut(string(data[:n]), "\nFDNAME=")
-		for _, f := range fdstore.Attached(control[:controlBytes], name) {
-			if request == "FDSTORE=1" && len(stored) < limit {
+		for _, fd := range fdstore.Attached(control[:controlBytes]) {
+			if f := os.NewFile(uintptr(fd), name); request == "FDSTORE=1" && len(stored) < limit {
 				stored = append(stored, f)
 			} else {
 				f.Close()
