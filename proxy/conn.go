@@ -138,7 +138,7 @@ func (l *eventLoop) handle(s *socket, ev netpoll.Event) {
 		return
 	}
 	switch n, err := s.Read(l.readBuf); {
-	case err == nil && s == c.client && l.inputIsOutdated(c):
+	case err == nil && s == c.client && l.inputIsOutdated(c) && !session.IsQuit(l.readBuf[:n]):
 		c.session.Close(session.Abandoned)
 	case err == nil && s == c.client:
 		c.listenedAt = l.now()

@@ -82,8 +82,10 @@ func TestStalledProxyChecksConnectionsInUse(t *testing.T) {
 	harness.MustOK(t, s.Sentinels[0].Addr(), "SENTINEL", "PAUSE", harness.MasterName)
 	abandoned := 0
 	eachSocket(t, s, func(x harness.Proxy, dial func() *harness.Client) {
-		hasty, patient, reading := dial(), dial(), dial()
+		hasty, patient, reading, quitting := dial(), dial(), dial(), dial()
 		x.Freeze()
+		quitting.Send("quit")
+		quitting.Conn.Close()
 		hasty.Send("SET", "k", "old")
 		hasty.Conn.Close()
 		if tcp, ok := reading.Conn.(*net.TCPConn); ok { // the request and the FIN then arrive together, however busy the host is

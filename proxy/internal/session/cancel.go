@@ -1,8 +1,15 @@
 package session
 
+import "bytes"
+
+const quitRequest = "*1\r\n$4\r\nQUIT\r\n"
+
+// IsQuit reports whether input is only a QUIT. Many clients close without its reply, and have abandoned nothing.
+func IsQuit(input []byte) bool { return bytes.EqualFold(input, []byte(quitRequest)) }
+
 // Cancelable reports whether s waits for its server's replies to requests that may write.
 func Cancelable(s *Session) bool {
-	return s.phase == Active && s.sent > 0 && !s.cfg.ReadOnly && !s.link.canceled && s.WantsReplies()
+	return s.phase == Active && s.sent > 0 && s.pending()[0].kind != kindQuit && !s.cfg.ReadOnly && !s.link.canceled && s.WantsReplies()
 }
 
 // HasUnsent reports whether s has input that has not left the proxy.

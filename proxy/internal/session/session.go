@@ -326,7 +326,7 @@ func (s *Session) Close(reason Reason) {
 	s.endResumption()
 	if (s.phase == Active || s.phase == Connected) && s.streamed == 0 && len(s.link.internal) == 0 {
 		if s.link.quit = s.sent == 0 || s.pending()[0].kind == kindQuit; s.sent == 0 {
-			s.ToServer.Append([]byte("*1\r\n$4\r\nQUIT\r\n"))
+			s.ToServer.Append([]byte(quitRequest))
 		}
 	}
 	s.phase, s.reason = Closed, reason
