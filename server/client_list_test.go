@@ -50,6 +50,7 @@ func TestClientListWithoutPermission(t *testing.T) {
 		}
 	}
 	wantRefusal(app, "CLIENT LIST", "NOPERM")
+	wantRefusal(anonymous, "CLIENT LIST", "NOAUTH") // the server has now accepted it
 
 	admin.Want("ACL LOG RESET", "OK")
 	admin.Want("CONFIG SET client-list-without-permission own", "OK")
