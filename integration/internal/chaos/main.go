@@ -86,7 +86,7 @@ func parseFlags() (o options, err error) {
 	flag.Uint64Var(&o.seed, "seed", 0, "run only this seed")
 	flag.Uint64Var(&o.from, "from", 1, "the first seed")
 	flag.IntVar(&o.faults, "faults", 200, "faults to schedule in each mode")
-	flag.IntVar(&o.parallel, "parallel", 0, "number of worlds to run concurrently (default 10; in mode proxy, three for every two CPUs)")
+	flag.IntVar(&o.parallel, "parallel", 0, "number of worlds to run concurrently (default 10; in mode proxy, one for every two CPUs)")
 	flag.IntVar(&o.restores, "restores", 100, "point-in-time restores to check in each mode; 0 runs no backup")
 	flag.BoolVar(&o.keep, "keep", false, "also keep the directories of worlds that pass")
 	flag.BoolVar(&o.sample, "sample", false, "run only one round of two seeds in each mode, and nothing on a host that cannot inject faults")
@@ -194,7 +194,7 @@ func (o options) plans(mode schedule.Mode) (plans []schedule.Plan) {
 func (o options) worlds(mode schedule.Mode) int {
 	const most = 10
 	if mode == schedule.Proxy {
-		return cmp.Or(o.parallel, min(runtime.NumCPU()*3/2, most))
+		return cmp.Or(o.parallel, min(max(runtime.NumCPU()/2, 1), most))
 	}
 	return cmp.Or(o.parallel, most)
 }
