@@ -68,7 +68,7 @@ func (f *Fleet) OldRelease() (binary, deb string) {
 
 func (f *Fleet) buildPackage(source, binary, version string) string {
 	f.T.Helper()
-	path, err := run("env", "DPKG_DEB_COMPRESSOR_TYPE=none", source+"/deploy/deb.sh", binary, f.Share, version)
+	path, err := run("env", "-u", "RUN", "DPKG_DEB_COMPRESSOR_TYPE=none", source+"/deploy/deb.sh", binary, f.Share, version) // make test-hosts has another RUN
 	f.Check(err)
 	return path
 }
