@@ -27,6 +27,7 @@ env $ONE_BUILD -timeout 4h -run TestLongMovesAreKilled ./integration/e2e/cluster
 env $ONE_BUILD -timeout 1h -run 'TestRandomBackups|TestLong(Backup|Restore)' $E2E -args -long -backup.rounds 20 -random.seed 0
 env $ONE_BUILD -timeout 1h -run TestRandomHistories ./backup/internal/job -args -backup.histories 2000
 $MAKE --no-print-directory test-hosts ALL=1
+env $ONE_BUILD -timeout 1h -run TestLongProxyClients ./integration/e2e/proxy -args -long -client-rounds 5
 env $ONE_BUILD -timeout 1h -run TestLongRestartSupervised $E2E -args -long -all-procedures
 env $ONE_BUILD -timeout 1h ./integration/e2e/migrate -args -long -all-procedures
 env $ONE_BUILD -timeout 30m -run TestGrayFailures ./integration/e2e/monitoring -args -gray

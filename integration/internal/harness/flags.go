@@ -20,7 +20,7 @@ var (
 	Crashes        = flag.Int("crashes", 12, "number of times TestKilledAtAnyInstant kills the server")
 	Kills          = flag.Int("kills", 20, "number of processes that TestLongMovesAreKilled kills")
 	Partitions     = flag.Int("partitions", 5, "number of times TestLongNoLossInPartitions partitions the master")
-	ClientRounds   = flag.Int("client-rounds", 3, "rounds of failovers and kills in TestLongProxyClients")
+	ClientRounds   = flag.Int("client-rounds", 1, "rounds of failovers and kills in TestLongProxyClients")
 	Gray           = flag.Bool("gray", false, "run TestGrayFailures, as `make nightly` does; needs root")
 	AllProcedures  = flag.Bool("all-procedures", false, "with -long, run every operating procedure, which takes several minutes")
 	OldBinary      = flag.String("old", "", "absolute path of the binary from which hosts are upgraded (default: build the previous release)")
