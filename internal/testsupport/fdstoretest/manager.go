@@ -7,6 +7,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"golang.org/x/sys/unix"
@@ -18,8 +19,9 @@ import (
 type Manager struct {
 	Socket string // the value for NOTIFY_SOCKET
 
-	t      testing.TB
-	listed chan []*os.File
+	t       testing.TB
+	listed  chan []*os.File
+	closing sync.Mutex // held while stored files are closed or duplicated
 }
 
 // Requests of the Manager to itself. They go through the socket, so that they follow all earlier notifications.
@@ -52,10 +54,12 @@ func (m *Manager) serve(c *net.UnixConn, limit int) {
 				f.Close()
 			}
 		}
+		m.closing.Lock()
 		stored = slices.DeleteFunc(stored, func(f *os.File) bool {
 			hangups, _ := unix.Poll([]unix.PollFd{{Fd: int32(f.Fd())}}, 0)
 			return (hangups > 0 || request == clearRequest || request == "FDSTOREREMOVE=1" && f.Name() == name) && f.Close() == nil
 		})
+		m.closing.Unlock()
 		if request == listRequest || request == clearRequest {
 			m.listed <- slices.Clone(stored)
 		}
@@ -83,7 +87,10 @@ func (m *Manager) Clear() { m.ask(clearRequest) }
 // Open returns the store as a new process would see it.
 func (m *Manager) Open() *fdstore.Store {
 	var inherited []*os.File
-	for _, f := range m.Files() {
+	stored := m.Files()
+	m.closing.Lock()
+	defer m.closing.Unlock()
+	for _, f := range stored {
 		fd, err := unix.FcntlInt(f.Fd(), unix.F_DUPFD_CLOEXEC, 0)
 		if err != nil {
 			m.t.Fatal(err)
