@@ -1,6 +1,7 @@
 package reference
 
 import (
+	"crypto/sha256"
 	"fmt"
 	"net"
 	"path"
@@ -32,12 +33,14 @@ type Process struct {
 	Dir       string // for its data and state
 	ConfigDir string // has the certificates and the dashboard's password
 
+	BusPort int // of a cluster node; 0 selects its port plus [BusPortOffset]
+
 	ProxyPort, DashboardPort int  // of a sentinel; 0 leaves the port closed
 	Witness                  bool // the sentinel's host has no data server
 }
 
 // ServerConf returns the configuration of a data server. It replicates from master, unless that is its
-// own address.
+// own address. A cluster node ignores master, and starts alone.
 func (d *Deployment) ServerConf(p Process, master Addr) string {
 	var w confWriter
 	d.listen(&w, p, "yes")
@@ -45,10 +48,14 @@ func (d *Deployment) ServerConf(p Process, master Addr) string {
 	for _, s := range d.ServerSettings() {
 		w.line(s.Directive())
 	}
-	if master != p.Addr {
-		w.line("replicaof", master.Host, master.Port)
+	if d.Sharded {
+		d.clusterNode(&w, p)
+	} else {
+		if master != p.Addr {
+			w.line("replicaof", master.Host, master.Port)
+		}
+		w.line("replica-announce-ip", p.Host)
 	}
-	w.line("replica-announce-ip", p.Host)
 	if d.has(Users) {
 		w.line("masteruser", "replication")
 		w.line("masterauth", d.Secrets[ServerReplication])
@@ -58,6 +65,29 @@ func (d *Deployment) ServerConf(p Process, master Addr) string {
 	}
 	d.finish(&w, d.ServerUsers(), d.ServerUserLines, d.ExtraServerLines)
 	return w.String()
+}
+
+// BusPortOffset is the default distance between a cluster node's port and that of its cluster bus.
+const BusPortOffset = 10000
+
+// BusSecret returns the cluster nodes' cluster-secret. They need one, because applications have certificates
+// from the same CA. It changes with the sentinels' secret, but does not reveal that.
+func (s Secrets) BusSecret() string {
+	return fmt.Sprintf("%x", sha256.Sum256([]byte("cluster bus "+s[ClusterSecret])))
+}
+
+func (d *Deployment) clusterNode(w *confWriter, p Process) {
+	w.line("cluster-enabled", "yes")
+	w.line("cluster-announce-ip", p.Host)
+	if p.BusPort != 0 {
+		w.line("cluster-port", p.BusPort)
+	}
+	if d.has(TLS) {
+		w.line("tls-cluster", "yes")
+	}
+	if d.has(Users) {
+		w.line("cluster-secret", d.Secrets.BusSecret())
+	}
 }
 
 // SentinelConf returns the configuration of a sentinel that starts by monitoring master.
@@ -89,7 +119,7 @@ func (d *Deployment) SentinelConf(p Process, master Addr) string {
 	for _, s := range d.MasterSettings() {
 		w.line("sentinel "+s.Name, d.Master, s.Value)
 	}
-	if p.ProxyPort != 0 {
+	if p.ProxyPort != 0 && !d.Sharded {
 		w.section("Proxy")
 		w.line("sentinel proxy-port", d.Master, p.ProxyPort)
 	}

@@ -75,6 +75,9 @@ type Deployment struct {
 	Quorum  int
 	Secrets Secrets // unused without [Users]
 
+	Cache   bool // asynchronous replication, eviction and no persistence
+	Sharded bool // the data servers are nodes of a supervised Redis Cluster, which Master names
+
 	Without Features
 	// Lines that follow the reference's directives, and therefore override them.
 	ExtraServerLines, ExtraSentinelLines []string
@@ -82,7 +85,16 @@ type Deployment struct {
 	ServerUserLines, SentinelUserLines []string
 }
 
-func (d *Deployment) has(f Features) bool { return d.Without&f == 0 }
+func (d *Deployment) has(f Features) bool {
+	without := d.Without
+	if d.Cache {
+		without |= AOF | NoLoss
+	}
+	if d.Sharded {
+		without |= ServerNoLoss // a new node with it could not become a replica
+	}
+	return without&f == 0
+}
 
 // ServerSettings returns the data servers' directives that are the same on every host. The values are
 // spelled as CONFIG GET shows them. docs/reference/defaults.md also explains the defaults that remain.
@@ -112,8 +124,15 @@ func (d *Deployment) ServerSettings() (list []Setting) {
 			// A replica reads no stream during a full sync, which can take far more than the default 60 seconds.
 			Setting{"client-output-buffer-limit", "normal 0 0 0 slave 268435456 67108864 3600 pubsub 33554432 8388608 60"})
 	}
-	if d.has(NoSavePoints) && d.usesAOF() {
+	if d.has(NoSavePoints) && d.usesAOF() || d.Cache {
 		list = append(list, Setting{"save", ""})
+	}
+	if d.Cache {
+		list = append(list, Setting{"maxmemory-policy", "allkeys-lru"})
+	}
+	if d.Sharded {
+		// The failure of one shard must not stop the others, and each node stays in the shard that it has joined.
+		list = append(list, Setting{"cluster-require-full-coverage", "no"}, Setting{"cluster-allow-replica-migration", "no"})
 	}
 	return list
 }
@@ -188,7 +207,9 @@ func (d *Deployment) MasterSettings() []Setting {
 		// The failover must end before clients time out, which the least patient ones do after a second.
 		list = append(list, Setting{"crash-down-after-milliseconds", "20"})
 	}
-	if d.has(FastDetection) {
+	if d.has(FastDetection) && d.Cache {
+		list = append(list, Setting{"fast-detection", "yes"}) // auto requires no-loss mode
+	} else if d.has(FastDetection) {
 		list = append(list, Setting{"fast-detection", "auto"})
 	}
 	if d.has(NoLoss) {

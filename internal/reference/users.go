@@ -100,7 +100,22 @@ func (d *Deployment) ServerUsers() []User {
 	if d.has(BackupHost) {
 		users = append(users, User{BackupHostUser, ServerBackupHost, "+psync +replconf +info +ping +client|setname"})
 	}
+	for i := range users {
+		if rules := clusterRules()[users[i].Name]; d.Sharded && rules != "" {
+			users[i].Rules = rules + " " + users[i].Rules
+		}
+	}
 	return users
+}
+
+// clusterRules returns what the users of a cluster node need in addition.
+func clusterRules() map[string]string {
+	return map[string]string{
+		"replication":  "~* +@all -@admin +cluster", // a slot migration replays writes, and a search queries all shards
+		"sentinel":     "+cluster",
+		LocalProxyUser: "+cluster|nodes +cluster|shards +cluster|slots +cluster|info",
+		BackupHostUser: "+cluster|nodes",
+	}
 }
 
 // SentinelUsers returns the users that the sentinels have with [Users]. Applications are the default user,
