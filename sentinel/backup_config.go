@@ -37,8 +37,8 @@ func sentinelBackupConfig(ctx context.Context, c *session, args [][]byte) error 
 		ownUsers[name] = u
 	}
 	e := sets[0].State.Export(name, masterUsers, ownUsers, secrets)
-	// The name of a Redis Cluster is not that of a master.
-	_ = c.s.withMaster(ctx, name, func(_ *loop, m *failover.Master) {
+	// The first shard stands for a Redis Cluster.
+	_ = c.s.withMaster(ctx, sets[0].Name, func(_ *loop, m *failover.Master) {
 		e.MasterOptions, e.Quorum, e.AuthUser = masterOptions(&m.Settings), m.Settings.Quorum, m.Settings.AuthUser
 	})
 	text, err := json.Marshal(e)

@@ -75,12 +75,44 @@ func sentinelMonitor(ctx context.Context, c *session, args [][]byte) error {
 	if port <= 0 || port > 65535 {
 		return resp.NewError("ERR Invalid port number.")
 	}
+	if done, err := c.addShard(ctx, string(args[2]), failover.Addr{Host: host, Port: int(port)}); done || err != nil {
+		return c.ok(err)
+	}
 	settings, timers := failover.DefaultSettings(int(quorum)), c.s.timers()
 	settings.DownAfter, settings.FailoverTimeout = timers.DefaultDownAfter, timers.DefaultFailoverTimeout
 	err := c.commit(ctx, failover.Monitor{
 		Name: string(args[2]), Addr: failover.Addr{Host: host, Port: int(port)}, Settings: settings,
 	})
 	return c.ok(err)
+}
+
+// addShard registers an empty master as the next shard of a supervised Redis Cluster, as its first slot migration
+// would. It can then gain in-sync replicas before it has a slot. done is false if name is not that shard's.
+func (c *session) addShard(ctx context.Context, name string, addr failover.Addr) (done bool, err error) {
+	var request failover.ClusterGive
+	cluster, owner := name[:max(strings.LastIndex(name, "/"), 0)], ""
+	if err := c.s.do(ctx, func(lp *loop) {
+		agreed, next := lp.m.Agreed(), 1
+		for agreed.Master(failover.ShardName(cluster, next)) != nil {
+			next++
+		}
+		for i := range agreed.Masters {
+			if m := &agreed.Masters[i]; m.Shard != nil && m.Shard.Cluster == cluster && name == failover.ShardName(cluster, next) {
+				if request.Name == "" {
+					request = failover.ClusterGive{Name: m.Name, Epoch: m.Shard.Epoch, To: addr}
+				}
+				if m.Addr == addr || m.Replica(addr) != nil {
+					owner = m.Name
+				}
+			}
+		}
+	}); err != nil || request.Name == "" {
+		return false, err
+	}
+	if owner != "" {
+		return true, resp.Errorf("ERR That node belongs to the shard %s", owner)
+	}
+	return true, c.commit(ctx, request)
 }
 
 // isResolvable reports whether host is an IP address or, with resolve-hostnames, a name that resolves.

@@ -169,8 +169,8 @@ func (c *session) replyDesired(ctx context.Context, sets []reconcile.Set) error 
 		progress, _ := c.s.askProgress(ctx, summary.Name) // without a leader, the reply has no progress
 		summary.Progress = append(summary.Progress, progress...)
 	}
-	// The name of a Redis Cluster is not that of a master, and its shards' options may differ.
-	_ = c.s.withMaster(ctx, summary.Name, func(_ *loop, m *failover.Master) { summary.MasterOptions = masterOptions(&m.Settings) })
+	// The first shard stands for a Redis Cluster.
+	_ = c.s.withMaster(ctx, sets[0].Name, func(_ *loop, m *failover.Master) { summary.MasterOptions = masterOptions(&m.Settings) })
 	text, err := json.Marshal(summary)
 	if err == nil {
 		c.w.Bulk(text)

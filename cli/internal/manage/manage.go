@@ -91,7 +91,7 @@ func Operator() string {
 	return cmp.Or(os.Getenv("SUDO_USER"), name) + "@" + host
 }
 
-// Options returns the sentinels' options for a replica set, given its summary. It is empty for a Redis Cluster.
+// Options returns the sentinels' options for a replica set, given its summary. For a Redis Cluster, they are its first shard's.
 func (g *Group) Options(s desired.Summary) map[string]string {
 	options := map[string]string{}
 	for name, o := range s.MasterOptions {
