@@ -226,17 +226,13 @@ func sum(all []int) (n int) {
 	return n
 }
 
-// maxBatchKeys limits the keys per migration batch. A node sends one snapshot at a time, so a large
-// batch would delay its replicas.
-const maxBatchKeys = 100_000
-
 // runTransfer migrates the slots of one transfer in batches, atomically if the nodes support it.
 func runTransfer(ctx context.Context, masters []shards.Master, t shards.Transfer, keys []int, done *transferResult, progress *progressBar) error {
 	from, to := masters[t.From].Node, masters[t.To].Node
 	began := time.Now()
 	defer progress.end()
 	done.Atomic = true
-	for _, batch := range shards.SplitBatches(t.Slots, keys, maxBatchKeys) {
+	for _, batch := range shards.SplitBatches(t.Slots, keys, shards.MaxBatchKeys) {
 		atomic, err := shards.Migrate(ctx, masters, batch, from, to)
 		if done.Atomic = done.Atomic && atomic; err != nil {
 			return err

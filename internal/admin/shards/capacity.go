@@ -35,9 +35,9 @@ func (u memoryUsage) checkFits(bytes int64) error {
 	if u.limit == 0 || bytes == 0 || u.used+bytes <= u.limit {
 		return nil
 	}
-	return fmt.Errorf("the data would not fit: %s uses %s of its maxmemory of %s, and would receive about %s. "+
+	return fmt.Errorf("%w: %s uses %s of its maxmemory of %s, and would receive about %s. "+
 		"No keys were moved. Raise its maxmemory, or override this estimate with --skip-memory-check",
-		u.addr, human.Size(u.used), human.Size(u.limit), human.Size(bytes))
+		ErrNoRoom, u.addr, human.Size(u.used), human.Size(u.limit), human.Size(bytes))
 }
 
 // CheckCapacity returns an error if the transfers would take a target over its maxmemory. keys holds the number of

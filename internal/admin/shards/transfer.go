@@ -151,6 +151,11 @@ func Balance(slots [][]int) (transfers []Transfer) {
 		}
 		deficit[i] = share - len(slots[i])
 	}
+	return settle(slots, deficit)
+}
+
+// settle returns the transfers that bring each deficit to 0. They must add up to 0.
+func settle(slots [][]int, deficit []int) (transfers []Transfer) {
 	to := 0
 	for from := range slots {
 		left := slots[from]
