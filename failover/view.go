@@ -37,6 +37,8 @@ type MasterView struct {
 	Detection topology.Detection
 	// Migration is the record of a migration into this master, or nil.
 	Migration *cutover.Record
+	// SlotMap lists the slots of all shards of this master's Redis Cluster, if it is a shard.
+	SlotMap string
 }
 
 // ReplicaView is one entry of SENTINEL REPLICAS.
@@ -77,6 +79,7 @@ func (m *Machine) Master(now time.Time, name string) (MasterView, bool) {
 		Settings:     w.Agreed.Settings.Clone(),
 		Claim:        w.Agreed.Clone().Claim,
 		Detection:    w.Detection(),
+		SlotMap:      m.state.SlotMap(m.state.Master(name)),
 	}
 	v.NotInForce, v.Ignored = m.NotInForce(name), m.Ignored(now, name)
 	if v.NoLoss = w.noLoss.State(); v.NoLoss == "" && m.noLossPending(w) {

@@ -8,6 +8,7 @@ import (
 	"github.com/vedette-ha/vedette/failover"
 	"github.com/vedette-ha/vedette/internal/cutover"
 	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/internal/slot"
 	"github.com/vedette-ha/vedette/internal/text/bit"
 	"github.com/vedette-ha/vedette/internal/topology"
 )
@@ -88,6 +89,9 @@ func masterFields(v failover.MasterView) (f fields) {
 	if m := v.Migration; m != nil {
 		f.text(cutover.Field, string(m.Phase))
 		f.text(cutover.SourceField, m.Source)
+	}
+	if v.SlotMap != "" {
+		f.text(slot.MapField, v.SlotMap)
 	}
 	if v.CutOff {
 		f.text("no-quorum", "yes")

@@ -11,9 +11,22 @@ type Set [Count]bool
 
 // ParseSet parses the output of [Set.String].
 func ParseSet(text string) (*Set, error) {
+	ranges, err := parseRanges(text)
+	if err != nil {
+		return nil, err
+	}
 	var s Set
+	for _, r := range ranges {
+		for i := r.First; i <= r.Last; i++ {
+			s[i] = true
+		}
+	}
+	return &s, nil
+}
+
+func parseRanges(text string) (ranges []Range, err error) {
 	if text == "" {
-		return &s, nil
+		return nil, nil
 	}
 	for part := range strings.SplitSeq(text, ",") {
 		first, last, isRange := strings.Cut(part, "-")
@@ -25,11 +38,9 @@ func ParseSet(text string) (*Set, error) {
 		if err1 != nil || err2 != nil || from > to || to >= Count {
 			return nil, fmt.Errorf("%q is not a valid slot or slot range", part)
 		}
-		for ; from <= to; from++ {
-			s[from] = true
-		}
+		ranges = append(ranges, Range{int(from), int(to)})
 	}
-	return &s, nil
+	return ranges, nil
 }
 
 // String formats the set as ranges, such as 0-99,200. An empty set yields "".

@@ -2,9 +2,9 @@ package state
 
 import (
 	"slices"
-	"strconv"
 
 	"github.com/vedette-ha/vedette/internal/failpoint"
+	"github.com/vedette-ha/vedette/internal/slot"
 )
 
 // In a supervised Redis Cluster, the sentinels' Raft log assigns each shard's master and epoch,
@@ -74,7 +74,7 @@ const (
 const maxShards = 1000
 
 // ShardName returns the master name of a cluster's i-th shard, counting from 1.
-func ShardName(cluster string, i int) string { return cluster + "/" + strconv.Itoa(i) }
+func ShardName(cluster string, i int) string { return slot.ShardName(cluster, i) }
 
 // Redis returns the named Redis Cluster, or nil. The result is read-only and valid until the next
 // Apply.
@@ -104,6 +104,10 @@ func ChangeOf(epoch uint64) uint64 { return epoch / EpochsPerChange }
 // nextEpoch allocates an epoch higher than all previous ones.
 func (c *Cluster) nextEpoch() uint64 {
 	c.Given++
+	return c.lastEpoch()
+}
+
+func (c *Cluster) lastEpoch() uint64 {
 	return c.Change*EpochsPerChange + c.Given*EpochsPerAssignment
 }
 

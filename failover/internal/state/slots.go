@@ -1,7 +1,9 @@
 package state
 
 import (
+	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/vedette-ha/vedette/internal/failpoint"
 	"github.com/vedette-ha/vedette/internal/slot"
@@ -66,6 +68,21 @@ func (a *Agreed) ShardAt(cluster string, addr Addr) string {
 		}
 	}
 	return ""
+}
+
+// SlotMap returns the text of the [slot.Map] of m's cluster, or "" if m is not a shard.
+func (a *Agreed) SlotMap(m *Master) string {
+	if m == nil || m.Shard == nil || a.Redis(m.Shard.Cluster) == nil {
+		return ""
+	}
+	c := a.Redis(m.Shard.Cluster)
+	text := fmt.Append(nil, c.lastEpoch())
+	for i := range a.Masters {
+		if o := &a.Masters[i]; o.Shard != nil && o.Shard.Cluster == c.Name {
+			text = fmt.Appendf(text, " %s=%s", strings.TrimPrefix(o.Name, c.Name+"/"), o.Shard.Slots)
+		}
+	}
+	return string(text)
 }
 
 // isReplica reports whether a node is known as a replica of a shard.
