@@ -128,8 +128,12 @@ func (c *session) checkAccess(cmd *command.Command, args [][]byte) error {
 			return err
 		}
 	}
-	if s.cluster != nil && !s.cluster.Serves(cmd, args) {
-		if err := s.redirect(c, cmd, args); err != nil {
+	if s.cluster != nil {
+		err := proxyConn{c}.checkRedirected(cmd, args)
+		if err == nil && !s.cluster.Serves(cmd, args) {
+			err = s.redirect(c, cmd, args)
+		}
+		if err != nil {
 			return err
 		}
 	}

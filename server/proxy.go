@@ -1,12 +1,14 @@
 package server
 
 import (
+	"errors"
 	"net/netip"
 
 	"github.com/vedette-ha/vedette/internal/failpoint"
 	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/internal/resume"
+	"github.com/vedette-ha/vedette/internal/slot"
 	"github.com/vedette-ha/vedette/internal/text/bit"
 	"github.com/vedette-ha/vedette/server/command"
 	"github.com/vedette-ha/vedette/server/config"
@@ -18,11 +20,20 @@ import (
 // proxyHost adapts the server to proxied.Host.
 type proxyHost struct{ s *Server }
 
-func (h proxyHost) IsReplica() bool                    { return h.s.isReplica() }
-func (h proxyHost) Refusal(a admission.Activity) error { return h.s.refusal(a) }
-func (h proxyHost) Allows(a admission.Activity) bool   { return h.s.allows(a) }
-func (h proxyHost) EnoughReplicas() bool               { return h.s.repl.EnoughReplicas(h.s.loop.Now()) }
-func (h proxyHost) Flush()                             { h.s.flushEffects() }
+func (h proxyHost) IsReplica() bool                  { return h.s.isReplica() }
+func (h proxyHost) Allows(a admission.Activity) bool { return h.s.allows(a) }
+func (h proxyHost) EnoughReplicas() bool             { return h.s.repl.EnoughReplicas(h.s.loop.Now()) }
+func (h proxyHost) Flush()                           { h.s.flushEffects() }
+
+var errNoSlotsServed = errors.New("the cluster node is not serving its slots")
+
+func (h proxyHost) Refusal(a admission.Activity) error {
+	err := h.s.refusal(a)
+	if n := h.s.cluster; err == nil && n != nil && n.Supervised() && !(n.Up() && n.Myself().IsMaster()) {
+		return errNoSlotsServed
+	}
+	return err
+}
 
 func (h proxyHost) Announce(message []byte) {
 	s := h.s
@@ -63,7 +74,16 @@ func (p proxyConn) expectReplay(ctx *command.Ctx) error {
 	return nil
 }
 
-var errProxyCluster = resp.NewError("ERR The proxy does not support Redis Cluster. Connect with a cluster client")
+// checkRedirected refuses every key of a session that has sent PROXY.ATTACH client-address REDIRECT. The proxy
+// fills in the address.
+func (p proxyConn) checkRedirected(cmd *command.Command, args [][]byte) error {
+	if r := p.c.resumable; r != nil && r.Redirected {
+		if keys := cmd.InSlots(nil, args); len(keys) > 0 {
+			return resp.Errorf("MOVED %d :0", slot.Of(keys[0]))
+		}
+	}
+	return nil
+}
 
 // errReceiptNotOnDisk withholds stored replies, which would acknowledge writes that the AOF may lack.
 var errReceiptNotOnDisk = resp.NewError(resume.RetryPrefix + " the server cannot write to its disk")
@@ -82,8 +102,6 @@ func (s *Server) cmdProxyAttach(ctx *command.Ctx) error {
 	// as local.
 	c.proxiedRemote = c.proxiedRemote || err == nil && !client.Addr().IsLoopback()
 	switch {
-	case s.cluster != nil:
-		return errProxyCluster
 	case s.protected() && c.proxiedRemote:
 		c.closeAfter(disconnect.NoAuth)
 		return frontend.ErrProtected
@@ -91,6 +109,10 @@ func (s *Server) cmdProxyAttach(ctx *command.Ctx) error {
 		return resp.ErrNoAuth
 	case err == nil && len(ctx.Args) == 5 && resp.Is(ctx.Args[2], "REPLAY"):
 		return proxyConn{c}.expectReplay(ctx)
+	case len(ctx.Args) == 3 && resp.Is(ctx.Args[2], "REDIRECT") && c.resumable != nil && s.cluster != nil:
+		c.resumable.Redirected = true
+		ctx.Out.Status("OK")
+		return nil
 	case err != nil, len(ctx.Args) != 2 && len(ctx.Args) != 6, c.resumable != nil, c.class != classNormal:
 		return resp.ErrSyntax
 	case len(ctx.Args) == 2:

@@ -37,8 +37,9 @@ func (pubsubHost) MaySubscribe(c *session, t frontend.Topic) bool {
 	return !c.deniesBlocking() && !(c.inExec && t == frontend.Shards)
 }
 
-func (h pubsubHost) Push(c *session, write func(*resp.Writer)) {
+func (h pubsubHost) PushUnsubscribe(c *session, write func(*resp.Writer)) {
 	o := c.BeginPush()
+	h.s.pubsub.history.Dropping(&c.subs, o)
 	write(o)
 	c.EndPush(o)
 }
@@ -114,7 +115,7 @@ func publish(c *session, m replay.Message, hello bool) (n int) {
 		s.effects.wrote = true
 	}
 	replicated := c == s.master || s.propagating() && s.effects.excluded&toReplicas == 0
-	if hello || !replicated || s.cluster != nil {
+	if hello || !replicated || usesBus(c, m.Sharded) {
 		deliver()
 		return n
 	}
@@ -123,10 +124,17 @@ func publish(c *session, m replay.Message, hello bool) (n int) {
 	return n
 }
 
+// usesBus reports whether c's message goes over the cluster bus instead of the replication stream. Behind
+// proxies, a shard's own messages are replicated, so that its next master can replay them.
+func usesBus(c *session, sharded bool) bool {
+	s := c.srv
+	return s.cluster != nil && !(sharded && (c == s.master || s.replaying || !s.isReplica() && s.proxies.InUse()))
+}
+
 // forwardPublish forwards a PUBLISH or SPUBLISH to the replicas or, in cluster mode, over the cluster
 // bus. Sentinel hello messages stay within the shard, because sentinels monitor each shard separately.
 func (s *Server) forwardPublish(ctx *command.Ctx, sharded bool) {
-	if s.cluster == nil || !sharded && string(ctx.Args[1]) == frontend.HelloChannel {
+	if !usesBus(sessionOf(ctx).client(), sharded) || !sharded && string(ctx.Args[1]) == frontend.HelloChannel {
 		ctx.Effect(ctx.Args...)
 		return
 	}

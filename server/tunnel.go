@@ -28,8 +28,6 @@ func (s *Server) cmdProxyTunnel(ctx *command.Ctx) error {
 	switch c := sessionOf(ctx); {
 	case string(ctx.Args[1]) != tunnel.Version && string(ctx.Args[1]) != tunnel.VersionWithNames:
 		return resp.Errorf("ERR unsupported tunnel version: this server supports version %s and %s", tunnel.Version, tunnel.VersionWithNames)
-	case s.cluster != nil:
-		return errProxyCluster
 	case c.conn == nil || c.class != classNormal || c.isTunneled() || c.proxiedRemote || c.resumable != nil:
 		return resp.Errorf("ERR only a direct client connection can become a tunnel")
 	case c.reserved:

@@ -61,6 +61,7 @@ const (
 	NoteType         = '@'      // the first byte, which is no RESP type
 	NoteCounted      = "@\r\n"  // the next frame is a message that counts toward Position.Delivered
 	NoteNotification = "@k\r\n" // the next frame counts toward Position.Notified
+	NoteDropped      = "@u\r\n" // the next frame ends the subscription to a shard channel whose slot has moved
 	NoteGap          = "@!\r\n" // the subscriber may have missed messages
 	NoteCheckpoint   = "@="     // followed by the subscriber's position and CRLF
 )

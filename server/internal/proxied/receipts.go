@@ -10,6 +10,9 @@ const maxRetainedReceipt = 1 << 20
 
 // Session is the state of a connection on which a proxy has attached a session.
 type Session struct {
+	// Redirected is set if the session's port belongs to no shard of the cluster, so that it may use no key.
+	Redirected bool
+
 	conn       Conn
 	id         resume.ID
 	generation int64

@@ -21,8 +21,8 @@ type Host[C comparable] interface {
 	Subscriptions(c C) *frontend.Subscriptions
 	// Changed is called after c has subscribed or unsubscribed.
 	Changed(c C)
-	// Push sends c the push messages that write produces.
-	Push(c C, write func(*resp.Writer))
+	// PushUnsubscribe sends c the notice that write produces, for a subscription that the server ends.
+	PushUnsubscribe(c C, write func(*resp.Writer))
 }
 
 // Broker delivers messages to this server's subscribers. It is owned by the event loop.
@@ -70,7 +70,7 @@ func (b *Broker[C]) DropShardChannels(moved func(name string) bool) {
 			continue
 		}
 		for _, c := range b.subs.Sessions(frontend.Shards, name) {
-			b.host.Push(c, func(o *resp.Writer) {
+			b.host.PushUnsubscribe(c, func(o *resp.Writer) {
 				b.subs.Unsubscribe(o, c, b.host.Subscriptions(c), frontend.Shards, [][]byte{[]byte(name)})
 			})
 			b.host.Changed(c)

@@ -18,11 +18,11 @@ type subscriber struct {
 	received []string
 }
 
-func (c *subscriber) Client(*command.Ctx) *subscriber                   { return c }
-func (c *subscriber) MaySubscribe(*subscriber, frontend.Topic) bool     { return true }
-func (c *subscriber) Subscriptions(*subscriber) *frontend.Subscriptions { return &c.subs }
-func (c *subscriber) Changed(*subscriber)                               { c.count = c.subs.Count() }
-func (c *subscriber) Push(_ *subscriber, write func(*resp.Writer))      { write(&c.out) }
+func (c *subscriber) Client(*command.Ctx) *subscriber                         { return c }
+func (c *subscriber) MaySubscribe(*subscriber, frontend.Topic) bool           { return true }
+func (c *subscriber) Subscriptions(*subscriber) *frontend.Subscriptions       { return &c.subs }
+func (c *subscriber) Changed(*subscriber)                                     { c.count = c.subs.Count() }
+func (c *subscriber) PushUnsubscribe(_ *subscriber, write func(*resp.Writer)) { write(&c.out) }
 
 func subscribe(t *testing.T, topic frontend.Topic, names string) (*Broker[*subscriber], *subscriber) {
 	c := new(subscriber)

@@ -111,6 +111,15 @@ func (h *History) Changing(s *Subscriber, names [][]byte, out *resp.Writer) {
 	s.conn = conn
 }
 
+// Dropping is like Changing for a subscription that the server ends. Its notice looks like a reply to SUNSUBSCRIBE.
+func (h *History) Dropping(s *Subscriber, out *resp.Writer) {
+	if s.conn == nil {
+		return
+	}
+	h.Changing(s, nil, out)
+	directOutput{out}.Push(resume.NoteDropped, nil)
+}
+
 // Changed is called after the subscriptions of s have changed, or its connection has closed.
 func (h *History) Changed(s *Subscriber) {
 	switch {
