@@ -96,7 +96,7 @@ func clusterAdmin(c *cli.Context, std Streams) (*shards.Admin, error) {
 	// The first address identifies the cluster. Later ones may be nodes that are about to join it.
 	addrs := slices.DeleteFunc(append([]string{c.String("via")}, c.Args().Slice()...), func(s string) bool { return !isHostPort(s) })
 	o, err := credentials(c, addrs[:min(1, len(addrs))]...)
-	return &shards.Admin{Options: o, Timeout: c.Duration("timeout"), SyncTimeout: c.Duration("sync-timeout"),
+	return &shards.Admin{Options: o, Timeout: c.Duration("timeout"), SyncTimeout: c.Duration("sync-timeout"), HoldTimeout: c.Duration("hold-timeout"),
 		DryRun: c.Bool("dry-run"), Progress: progressTo(std)}, err
 }
 

@@ -120,8 +120,9 @@ safe to interrupt and rerun.
 To remove a failed node, specify a live one with --via. A failed master that still owns
 slots cannot be removed.`,
 		OnUsageError: badUsage,
-		Flags:        append(transferFlags(), syncTimeoutFlag(), viaFlag()),
-		Action:       func(c *cli.Context) error { return removeNode(c, std) },
+		Flags: append(transferFlags(), syncTimeoutFlag(), viaFlag(),
+			&cli.DurationFlag{Name: "hold-timeout", Value: shards.DefaultHoldTimeout, Usage: "`TIME` for which an emptied shard is kept if proxies have used it; at least their --hold-timeout"}),
+		Action: func(c *cli.Context) error { return removeNode(c, std) },
 	}
 }
 

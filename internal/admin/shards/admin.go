@@ -23,6 +23,8 @@ type Admin struct {
 	Timeout time.Duration
 	// SyncTimeout limits each wait for replication. Zero means DefaultSyncTimeout.
 	SyncTimeout time.Duration
+	// HoldTimeout is the longest --hold-timeout of the cluster's proxies. Zero means DefaultHoldTimeout.
+	HoldTimeout time.Duration
 	// DryRun makes operations stop after their checks.
 	DryRun bool
 	// Progress, if not nil, receives progress messages, warnings and the reasons for long waits.
@@ -33,6 +35,7 @@ type Admin struct {
 const (
 	DefaultTimeout     = 10 * time.Second
 	DefaultSyncTimeout = 10 * time.Minute
+	DefaultHoldTimeout = time.Minute
 )
 
 const (

@@ -38,7 +38,23 @@ func (a *Admin) Remove(ctx context.Context, via, node string, drain func(addr, i
 	if a.DryRun {
 		return true, nil
 	}
+	if m.isMaster() && m.supervised() {
+		if err := a.awaitReceipts(ctx, m); err != nil {
+			return false, err
+		}
+	}
 	return true, a.removeMember(ctx, t[0].endpoint, m.ID, IsNodeID(node))
+}
+
+// awaitReceipts keeps an emptied master for as long as a proxy may hold a write that it has sent there. Only that
+// shard can tell whether the write was executed.
+func (a *Admin) awaitReceipts(ctx context.Context, m *member) error {
+	if v, err := a.do(ctx, m, "INFO", "replication"); err != nil || !strings.Contains(v.Text(), "\nproxy_sessions:") {
+		return err
+	}
+	wait := cmp.Or(a.HoldTimeout, DefaultHoldTimeout)
+	a.report("Waiting %v, so that proxies can resolve their last writes on the emptied shard.", wait)
+	return sleep(ctx, wait)
 }
 
 // locate surveys the cluster, and finds a node in it. m is nil if the node is not a member.
