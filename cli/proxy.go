@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math"
+	"net"
 	"os"
 	"slices"
 	"strconv"
@@ -24,7 +25,7 @@ func proxyCommand(std Streams) *cli.Command {
 	return &cli.Command{
 		Name:         "proxy",
 		Usage:        "run a proxy, which gives clients one address and hides failovers",
-		UsageText:    "vedette proxy --master NAME [--sentinel HOST:PORT,...] [option ...]",
+		UsageText:    "vedette proxy --master NAME [--sentinel HOST:PORT,...] [option ...]\nvedette proxy --sets FILE [option ...]",
 		Description:  proxyDescription,
 		Flags:        proxyFlags(),
 		OnUsageError: badUsage,
@@ -36,10 +37,16 @@ func proxyCommand(std Streams) *cli.Command {
 const proxyDescription = `Clients connect to the proxy as to a standalone Redis server. During a failover it holds their
 requests, and continues on the new master. If the outcome of a write cannot be established,
 it closes that connection. It has no disk state, and keeps serving while all sentinels are
-down. Several proxies can serve one master. Redis Cluster is not supported.
+down. Several proxies can serve one master.
 
     vedette proxy --master mymaster --sentinel 10.0.0.1:26379,10.0.0.2:26379
     vedette cli -p 6380 set greeting hello
+
+With --shard-ports, it gives each shard of a supervised Redis Cluster a stable port. It does
+not split commands across shards: applications connect to --port with a cluster client.
+
+With --sets, one process serves several sets. Each line of the file has the options of one,
+and the command line supplies their defaults. Added and removed lines apply within a second.
 
 Clients authenticate with their own credentials. The proxy uses --user and --password-file
 for the sentinels, and --data-user and --data-password-file to open tunnels, and for
@@ -61,6 +68,9 @@ func proxyFlags() []cli.Flag {
 	}
 	return slices.Concat([]cli.Flag{
 		&cli.IntFlag{Name: "port", Value: 6380, Usage: "`PORT` for clients"},
+		&cli.StringFlag{Name: "shard-ports", DefaultText: "none", Usage: "serve a Redis Cluster, with shard N on the Nth port of `FIRST-LAST`"},
+		&cli.StringFlag{Name: "announce-host", DefaultText: "the address that the client used", Usage: "`HOST` at which clients reach --shard-ports"},
+		&cli.StringFlag{Name: "sets", DefaultText: "none", Usage: "`FILE` with the options of one set per line"},
 		&cli.StringSliceFlag{Name: "bind", Usage: "listen on `ADDRESS,...`; 0.0.0.0 accepts remote clients (default: loopback only)"},
 		&cli.StringFlag{Name: "unixsocket", DefaultText: "none", Usage: "also listen on the Unix socket at `PATH`, without TLS"},
 		&cli.StringFlag{Name: "unixsocketperm", Value: "700", Usage: "octal `MODE` of --unixsocket"},
@@ -83,13 +93,16 @@ func proxyFlags() []cli.Flag {
 }
 
 func runProxy(c *cli.Context, std Streams) error {
-	service := daemon.BeginService(daemonEnv(os.Args, std), fmt.Sprint("proxy ", c.StringSlice("bind"), c.Int("port")))
+	service := daemon.BeginService(daemonEnv(os.Args, std), fmt.Sprint("proxy ", c.StringSlice("bind"), c.Int("port"))+c.String("sets"))
 	err := serveProxy(c, service)
 	service.End(err)
 	return err
 }
 
 func serveProxy(c *cli.Context, service *daemon.Service) error {
+	if c.IsSet("sets") {
+		return serveProxySets(c, service)
+	}
 	settings, err := deploymentSettings(c)
 	if err != nil {
 		return err
@@ -131,7 +144,7 @@ func proxyOptions(c *cli.Context, a admin.Access) (proxy.Options, error) {
 		ReadPort: c.Int("read-port"), MaxLag: c.Duration("max-lag"), Zone: c.String("zone"), Version: buildVersion(),
 		HoldTimeout: c.Duration("hold-timeout"), DrainTimeout: c.Duration("drain-timeout"),
 		MaxClients: c.Int("maxclients"), CloseSubscribers: c.Bool("close-subscribers"),
-		NoTunnels: c.Bool("no-tunnels"), Threads: c.Int("threads"),
+		NoTunnels: c.Bool("no-tunnels"), Threads: c.Int("threads"), AnnounceHost: c.String("announce-host"),
 	}
 	perm, err := strconv.ParseUint(c.String("unixsocketperm"), 8, 9)
 	if err != nil {
@@ -142,6 +155,15 @@ func proxyOptions(c *cli.Context, a admin.Access) (proxy.Options, error) {
 	}
 	if o.LoadBalancers, err = proxyproto.ParseSenders(c.StringSlice("proxy-protocol-from")...); err != nil {
 		return o, usagef("--proxy-protocol-from: %v (see vedette proxy --help)", err)
+	}
+	if c.IsSet("shard-ports") {
+		if o.ShardPorts, err = proxy.ParsePortRange(c.String("shard-ports")); err != nil {
+			return o, usagef("--shard-ports %v (see vedette proxy --help)", err)
+		} else if o.ReadPort != 0 || c.String("migrate-to") != "" {
+			return o, usagef("--shard-ports cannot be combined with --read-port or --migrate-to (see vedette proxy --help)")
+		}
+	} else if o.AnnounceHost != "" && !c.IsSet("sets") {
+		return o, usagef("--announce-host requires --shard-ports (see vedette proxy --help)")
 	}
 	o.UnixSocket, o.UnixSocketPerm = c.String("unixsocket"), os.FileMode(perm)
 	if len(o.Bind) == 0 {
@@ -161,6 +183,10 @@ func invalidProxyOption(o *proxy.Options) string {
 		return "ports must be between 1 and 65535"
 	case o.Port == o.ReadPort || o.Port == o.HTTPPort || o.ReadPort != 0 && o.ReadPort == o.HTTPPort:
 		return "--port, --read-port and --http-port must differ"
+	case o.ShardPorts.Contains(o.Port) || o.ShardPorts.Contains(o.HTTPPort):
+		return "--port and --http-port must be outside --shard-ports"
+	case net.ParseIP(o.AnnounceHost) == nil && strings.ContainsFunc(o.AnnounceHost, func(r rune) bool { return r <= ' ' || strings.ContainsRune(":,@/", r) }):
+		return "--announce-host must be a host name or an IP address"
 	case o.HoldTimeout <= 0 || o.HoldTimeout > proxy.MaxHoldTimeout:
 		return "--hold-timeout must be positive and at most " + proxy.MaxHoldTimeout.String()
 	case o.DrainTimeout <= 0:

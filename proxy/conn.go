@@ -44,12 +44,13 @@ type conn struct {
 	sentAt     time.Duration // when data was first sent after that; 0 if none was
 	served     bool          // the client has had a usable upstream connection
 
-	waiting    bool // the client has no usable upstream connection now
-	subscriber bool // the client is waiting, and has subscriptions or has asked for one
-	waitingAt  time.Duration
-	leaving    bool // clients are no longer routed to addr
-	eof        bool // the client has sent everything
-	raw        bool // the session has forwarded untracked bytes
+	waiting      bool // the client has no usable upstream connection now
+	subscriber   bool // the client is waiting, and has subscriptions or has asked for one
+	waitingAt    time.Duration
+	leaving      bool // clients are no longer routed to addr
+	changesShard bool // nor to its shard
+	eof          bool // the client has sent everything
+	raw          bool // the session has forwarded untracked bytes
 
 	hangup     hangup
 	listenedAt time.Duration // when the client was last read, or its backpressure ended; 0 before that
@@ -197,7 +198,7 @@ func (l *eventLoop) update(c *conn) {
 		c.server.reset()
 		l.stopDialing(c)
 	}
-	if c.leaving && (c.waiting || s.CanMove() || l.now()-l.dialer.routedAt >= lingerTimeout) {
+	if c.leaving && (c.waiting || s.CanMove() && (!c.changesShard || s.Quiet()) || l.now()-l.dialer.routedAt >= lingerTimeout) {
 		l.leave(c)
 	}
 	if s.Phase() == session.Detached {
@@ -296,10 +297,13 @@ func (c *conn) forwardEOF() {
 
 // leave disconnects c from a server to which clients are no longer routed.
 func (l *eventLoop) leave(c *conn) {
+	if c.changesShard {
+		session.LeaveShard(c.session)
+	}
 	c.session.Leave(l.route.draining)
 	c.server.reset()
 	l.stopDialing(c)
-	c.leaving = false
+	c.leaving, c.changesShard = false, false
 	c.session.Hold(l.route.draining)
 }
 

@@ -2,11 +2,11 @@ package proxy
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/binary"
 	"encoding/gob"
 	"errors"
-	"fmt"
 	"hash/crc32"
 	"slices"
 	"time"
@@ -27,7 +27,7 @@ const (
 	sentinelPatience = 200 * time.Millisecond
 )
 
-// handover is the state of a proxy that has ended.
+// handover is the state of an endpoint that has ended.
 type handover struct {
 	Master    string
 	SavedAt   time.Time
@@ -58,43 +58,54 @@ type savedClient struct {
 	socket  netpoll.Conn // in the process that saves it
 }
 
-func (h *handover) encode() ([]byte, error) {
-	b := bytes.NewBufferString(handoverMagic)
-	err := gob.NewEncoder(b).Encode(h)
+// seal returns magic, the gob of v and their checksum.
+func seal(magic string, v any) ([]byte, error) {
+	b := bytes.NewBufferString(magic)
+	err := gob.NewEncoder(b).Encode(v)
 	return binary.BigEndian.AppendUint32(b.Bytes(), crc32.ChecksumIEEE(b.Bytes())), err
 }
 
-// decodeHandover decodes the state for the given number of sockets.
-func decodeHandover(state []byte, sockets int) (*handover, error) {
+func unseal(magic string, state []byte, v any) error {
 	end := len(state) - crc32.Size
 	switch {
-	case end < len(handoverMagic) || !bytes.HasPrefix(state, []byte(handoverMagic)):
-		return nil, errors.New("their state has an unknown version")
+	case end < len(magic) || !bytes.HasPrefix(state, []byte(magic)):
+		return errors.New("their state has an unknown version")
 	case crc32.ChecksumIEEE(state[:end]) != binary.BigEndian.Uint32(state[end:]):
-		return nil, errors.New("their state has a wrong checksum")
+		return errors.New("their state has a wrong checksum")
 	}
+	return gob.NewDecoder(bytes.NewReader(state[len(magic):end])).Decode(v)
+}
+
+var errSocketCount = errors.New("their state does not match the sockets")
+
+// decodeHandover decodes the state for the given number of sockets.
+func decodeHandover(state []byte, sockets int) (*handover, error) {
 	h := new(handover)
-	if err := gob.NewDecoder(bytes.NewReader(state[len(handoverMagic):end])).Decode(h); err != nil {
+	if err := unseal(handoverMagic, state, h); err != nil {
 		return nil, err
 	}
-	for _, p := range h.Ports {
-		if sockets -= len(p.Clients); p.Clock < 0 || slices.ContainsFunc(p.Clients, func(c savedClient) bool { return c.Session == nil }) {
-			return nil, errors.New("their state is inconsistent")
-		}
-	}
-	if sockets != 0 {
-		return nil, errors.New("their state does not match the sockets")
+	if n, err := h.countClients(); err != nil || n != sockets {
+		return nil, cmp.Or(err, errSocketCount)
 	}
 	return h, nil
+}
+
+func (h *handover) countClients() (n int, err error) {
+	for _, p := range h.Ports {
+		if n += len(p.Clients); p.Clock < 0 || slices.ContainsFunc(p.Clients, func(c savedClient) bool { return c.Session == nil }) {
+			return 0, errors.New("their state is inconsistent")
+		}
+	}
+	return n, nil
 }
 
 // isPortable reports whether another process could continue on the client's socket. crypto/tls cannot export a
 // connection.
 func (c *conn) isPortable() bool { return !c.secured && c.client.Conn != nil && c.client.FD() >= 0 }
 
-// newParcel returns nil if connections cannot be handed over.
+// newParcel returns nil if connections cannot be handed over. x may be nil.
 func (x *Proxy) newParcel() *fdstore.Parcel {
-	if x.opts.Store == nil {
+	if x == nil || x.opts.Store == nil {
 		return nil
 	}
 	parcel, err := x.opts.Store.NewParcel()
@@ -109,6 +120,9 @@ func (l *eventLoop) save(c *conn) bool {
 	if !l.stop.handover || !c.isPortable() {
 		return false
 	}
+	if c.changesShard {
+		session.LeaveShard(c.session)
+	}
 	saved := session.Save(c.session)
 	if saved == nil {
 		return false
@@ -119,13 +133,11 @@ func (l *eventLoop) save(c *conn) bool {
 	return true
 }
 
-// handOver passes on the clients that the event loops have saved.
-func (x *Proxy) handOver(ctx context.Context, parcel *fdstore.Parcel) {
-	defer parcel.Close()
+// save returns the state of an endpoint whose event loops have ended.
+func (x *endpoint) save(ctx context.Context) *savedEndpoint {
 	h := handover{Master: x.opts.Master, SavedAt: time.Now(), Sentinels: x.opts.Sentinels}
 	router := x.active().router
 	router.call(ctx, func() { h.Readers = router.pool.save() })
-	var sockets []int
 	for _, p := range x.ports {
 		saved := savedPort{Number: p.number(), ReadOnly: p.readOnly, Clock: h.SavedAt.Sub(p.started), Shared: p.loops[0].shared.SavePort()}
 		if r := p.loops[0].route; r.side == nil {
@@ -134,44 +146,19 @@ func (x *Proxy) handOver(ctx context.Context, parcel *fdstore.Parcel) {
 		for _, l := range p.loops {
 			saved.Clients = append(saved.Clients, l.stop.saved...)
 		}
-		for _, c := range saved.Clients {
-			defer c.socket.Close()
-			sockets = append(sockets, c.socket.FD())
-		}
 		h.Ports = append(h.Ports, saved)
 	}
-	state, err := h.encode()
-	if err == nil {
-		err = parcel.Fill(state, sockets)
+	saved := &savedEndpoint{State: h}
+	if shard := x.router.shard; shard != nil && len(x.ports) > 0 {
+		if saved.Upstream = x.ports[0].loops[0].shared.Shard.Upstream; shard.isEntry() {
+			saved.Map = shard.cluster.slotMap()
+		}
 	}
-	if err != nil {
-		x.opts.Log.Warn().Err(err).Int("clients", len(sockets)).Msg("Failed to hand over client connections")
-	} else {
-		x.opts.Log.Info().Int("clients", len(sockets)).Msg("Handed over client connections to the next start")
-	}
+	return saved
 }
 
-// inherit returns what the previous process has left, or nil. The routers must not be running yet.
-func (x *Proxy) inherit() (*handover, []int) {
-	if x.opts.Store == nil {
-		return nil, nil
-	}
-	state, sockets, err := x.opts.Store.Take()
-	if state == nil && err == nil {
-		return nil, nil
-	}
-	var h *handover
-	if err == nil {
-		h, err = decodeHandover(state, len(sockets))
-	}
-	if err == nil && h.Master != x.opts.Master {
-		err = fmt.Errorf("they were clients of the master %q", h.Master)
-	}
-	if err != nil {
-		fdstore.Close(sockets...)
-		x.opts.Log.Warn().Err(err).Msg("Closed the client connections of the previous process")
-		return nil, nil
-	}
+// inherit restores what the sessions have in common. The routers must not be running yet.
+func (x *endpoint) inherit(h *handover) {
 	for _, side := range x.sides() {
 		side.router.pool.restore(h.Readers)
 	}
@@ -180,20 +167,22 @@ func (x *Proxy) inherit() (*handover, []int) {
 			x.ports[i].loops[0].shared.RestorePort(saved.Shared)
 		}
 	}
-	return h, sockets
+}
+
+func (x *endpoint) sameDeployment(h *handover) bool {
+	return slices.ContainsFunc(x.opts.Sentinels, func(addr string) bool { return slices.Contains(h.Sentinels, addr) })
 }
 
 // portIndex returns the position in x.ports of the port that continues saved, or -1.
-func (x *Proxy) portIndex(saved *savedPort) int {
+func (x *endpoint) portIndex(saved *savedPort) int {
 	return slices.IndexFunc(x.ports, func(p *port) bool { return p.number() == saved.Number && p.readOnly == saved.ReadOnly })
 }
 
 // takeOver adopts the clients of the previous process. The event loops must not be running yet.
-func (x *Proxy) takeOver(h *handover, sockets []int) {
-	sameDeployment := slices.ContainsFunc(x.opts.Sentinels, func(addr string) bool { return slices.Contains(h.Sentinels, addr) })
+func (x *endpoint) takeOver(h *handover, sockets []int) {
 	adopted, total, gap := 0, len(sockets), max(time.Since(h.SavedAt), 0)
 	for _, saved := range h.Ports {
-		if !sameDeployment {
+		if !x.sameDeployment(h) {
 			saved.MasterAddr = ""
 		}
 		i := x.portIndex(&saved)
@@ -223,9 +212,10 @@ func (p *port) restore(saved *savedPort, gap time.Duration) {
 		if addr == "" || p.opts.MigrateTo != nil || gap > p.opts.HoldTimeout {
 			continue
 		}
+		shard := l.upstreamShard()
 		time.AfterFunc(sentinelPatience, func() {
 			l.post(func() {
-				if l.route.master == "" {
+				if l.route.master == "" && l.upstreamShard() == shard {
 					l.setRoute(last)
 				}
 			})
@@ -240,7 +230,7 @@ func (l *eventLoop) adopt(saved savedClient, fd int) bool {
 	c.client = &socket{owner: c}
 	var err error
 	if c.client.Conn, err = l.poller.Adopt(fd, c.client); err == nil {
-		c.session, err = saved.Session.Restore(l.shared, l.sessionConfig())
+		c.session, err = saved.Session.Restore(l.shared, l.sessionConfig(c.client.LocalAddr()))
 	}
 	if err != nil || !c.client.Unix() && l.opts.TLSHandshake != nil || !saved.Local && l.opts.isLocal() && len(l.opts.LoadBalancers) == 0 {
 		c.client.close()

@@ -34,6 +34,9 @@ func (l *sentinelLink) heartbeat() []any {
 	h := proxymsg.Heartbeat{ID: l.d.id, Host: boundHost(o.Bind), Port: o.Port, ReadPort: o.ReadPort, Version: o.Version, Local: o.isLocal()}
 	if !slices.Equal(o.Sentinels, []string{proxymsg.LocalSentinel}) {
 		h.Signals = signals.Of(&o.Log).Notable()
+		if process := signals.Of(&o.processLog); process != signals.Of(&o.Log) {
+			h.Signals = append(h.Signals, process.Notable()...)
+		}
 	}
 	if o.BundleSerial != nil {
 		h.BundleSerial = o.BundleSerial()

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"sync"
 
 	"github.com/vedette-ha/vedette/internal/client"
 	"github.com/vedette-ha/vedette/internal/resp"
@@ -26,7 +27,7 @@ func (x *Proxy) handler(stopping <-chan struct{}) http.Handler {
 		case <-stopping:
 		default:
 			// Other HTTP requests share the result of the check, so this request must not cancel it.
-			err = x.checkMaster(context.WithoutCancel(r.Context()))
+			err = x.checkReady(context.WithoutCancel(r.Context()))
 		}
 		if err != nil {
 			web.WriteText(w, http.StatusServiceUnavailable, err.Error())
@@ -38,9 +39,31 @@ func (x *Proxy) handler(stopping <-chan struct{}) http.Handler {
 	return mux
 }
 
+// checkReady returns nil if all ports are listening, and their masters respond.
+func (x *Proxy) checkReady(ctx context.Context) error {
+	endpoints := x.sets.endpoints()
+	errs := make([]error, len(endpoints))
+	var checks sync.WaitGroup
+	for i, e := range endpoints {
+		checks.Go(func() {
+			if errs[i] = e.checkMaster(ctx); errs[i] != nil && len(endpoints) > 1 {
+				errs[i] = fmt.Errorf("%s: %w", e.opts.Master, errs[i])
+			}
+		})
+	}
+	checks.Wait()
+	for _, s := range x.sets.all() {
+		errs = append(errs, s.cluster.failure())
+	}
+	if len(endpoints) == 0 {
+		errs = append(errs, errors.New("no port is served yet"))
+	}
+	return cmp.Or(x.sets.failure(), errors.Join(errs...))
+}
+
 // checkMaster returns nil if the master responds now. A server that denies the proxy access has
 // responded, but its role is then known only from the sentinels.
-func (x *Proxy) checkMaster(ctx context.Context) error {
+func (x *endpoint) checkMaster(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, x.opts.Timeout)
 	defer cancel()
 	x = x.active()
@@ -61,7 +84,7 @@ func (x *Proxy) checkMaster(ctx context.Context) error {
 	case isDenied(err):
 	case err != nil:
 		return fmt.Errorf("master %s: %s", r.master, describe(err))
-	case field(hello, "mode") == "cluster":
+	case field(hello, "mode") == "cluster" && x.router.shard == nil:
 		return ErrCluster
 	case field(hello, "role") != "master":
 		return fmt.Errorf("%s is not a master", r.master)
@@ -71,6 +94,13 @@ func (x *Proxy) checkMaster(ctx context.Context) error {
 
 // Gather adds the proxy's metrics to out. It must not be called before the [Options.Ready] callback.
 func (x *Proxy) Gather(ctx context.Context, out *web.Samples) error {
+	for _, e := range x.sets.endpoints() {
+		e.gather(ctx, out)
+	}
+	return ctx.Err()
+}
+
+func (x *endpoint) gather(ctx context.Context, out *web.Samples) {
 	x.router.call(ctx, func() {
 		t, name := x.router.topology, x.opts.Master
 		responsive, known := t.tracker.Count()
@@ -89,7 +119,6 @@ func (x *Proxy) Gather(ctx context.Context, out *web.Samples) error {
 	for _, p := range x.ports {
 		gatherPort(p, out)
 	}
-	return ctx.Err()
 }
 
 func gatherPort(p *port, out *web.Samples) {

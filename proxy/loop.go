@@ -233,7 +233,7 @@ func (l *eventLoop) add(nc net.Conn) {
 		return
 	}
 	l.closing.trim(l.now(), free/len(l.port.loops)) // they use file descriptors too
-	cfg := l.sessionConfig()
+	cfg := l.sessionConfig(nc.LocalAddr().String())
 	cfg.ClientAddr, cfg.Secret, cfg.CertificateNames = clientAddr(nc), rand.Text(), string(tlsconfig.ClientNamesOf(nc))
 	_, secured := nc.(*tls.Conn)
 	c := &conn{session: session.New(l.shared, cfg), client: new(socket), local: frontend.IsLocal(nc), secured: secured}
@@ -246,8 +246,8 @@ func (l *eventLoop) add(nc net.Conn) {
 	l.register(c)
 }
 
-func (l *eventLoop) sessionConfig() session.Config {
-	return session.Config{ReadOnly: l.readOnly, CloseSubscribers: l.opts.CloseSubscribers}
+func (l *eventLoop) sessionConfig(localAddr string) session.Config {
+	return session.Config{ReadOnly: l.readOnly, CloseSubscribers: l.opts.CloseSubscribers, Host: l.opts.announcedHost(localAddr)}
 }
 
 // register starts serving c, which is already counted as a client.

@@ -24,8 +24,8 @@ type migration struct {
 	holding bool
 }
 
-// newMigrationTarget returns a proxy for o.MigrateTo with o's other options, or nil.
-func newMigrationTarget(o Options) *Proxy {
+// newMigrationTarget returns an endpoint for o.MigrateTo with o's other options, or nil.
+func newMigrationTarget(o Options) *endpoint {
 	to := o.MigrateTo
 	if to == nil {
 		return nil
@@ -34,11 +34,11 @@ func newMigrationTarget(o Options) *Proxy {
 	o.ServerUser, o.ServerPassword, o.ServerReload, o.MigrateTo = to.ServerUser, to.ServerPassword, to.ServerReload, nil
 	o.SecureSentinel, o.Lookup, o.ReloadSentinels = to.SecureSentinel, to.Lookup, to.ReloadSentinels
 	o.Log = o.Log.With().Str("side", "target").Logger()
-	return New(o)
+	return newEndpoint(o)
 }
 
 // followMigration creates the target's router, if there is a target. x.router must not be running yet.
-func (x *Proxy) followMigration(fail func(error)) {
+func (x *endpoint) followMigration(fail func(error)) {
 	t := x.target
 	if t == nil {
 		return
@@ -49,15 +49,15 @@ func (x *Proxy) followMigration(fail func(error)) {
 }
 
 // sides returns x, and the target of its migration if there is one.
-func (x *Proxy) sides() []*Proxy {
+func (x *endpoint) sides() []*endpoint {
 	if x.target == nil {
-		return []*Proxy{x}
+		return []*endpoint{x}
 	}
-	return []*Proxy{x, x.target}
+	return []*endpoint{x, x.target}
 }
 
 // leave tells the sentinels of both sides that the proxy is shutting down.
-func (x *Proxy) leave(ctx context.Context) {
+func (x *endpoint) leave(ctx context.Context) {
 	var leaving sync.WaitGroup
 	for _, side := range x.sides() {
 		leaving.Go(func() { side.router.leave(ctx) })
@@ -66,7 +66,7 @@ func (x *Proxy) leave(ctx context.Context) {
 }
 
 // active returns the side that serves the clients.
-func (x *Proxy) active() *Proxy {
+func (x *endpoint) active() *endpoint {
 	if x.router.migration.serves(x.router) {
 		return x
 	}

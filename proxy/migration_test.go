@@ -11,7 +11,7 @@ import (
 )
 
 func TestProxyLeavesTheUnusedSide(t *testing.T) {
-	x := New(Options{Master: "m", Timeout: time.Hour})
+	x := newEndpoint(Options{Master: "m", Timeout: time.Hour})
 	d := newRouter(&x.opts, nil, nil)
 	d.relay, d.migration = x.relay, &migration{}
 	l := &sentinelLink{d: d, opts: d.opts}

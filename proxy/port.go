@@ -56,7 +56,6 @@ func newPort(opts *Options, readOnly bool) (*port, error) {
 			}
 			return nil, err
 		}
-		l.poller.HoldProcessor(!readOnly && threads < runtime.GOMAXPROCS(0))
 		p.loops = append(p.loops, l)
 	}
 	return p, nil

@@ -223,7 +223,7 @@ func (s *probeStream) close(l *eventLoop) {
 	}
 }
 
-func (x *Proxy) gatherProbe(out *web.Samples) {
+func (x *endpoint) gatherProbe(out *web.Samples) {
 	if p := x.router.lastProbe(); p.Result != "" && p.Result != proxymsg.ResultSkipped {
 		out.Flag(web.Gauge("vedette_proxy_probe_success", "Whether the last probe of the write path succeeded.", "master"), !p.Failed(), x.opts.Master)
 		out.Put(web.Gauge("vedette_proxy_probe_seconds", "Duration of that probe.", "master"), p.Seconds, x.opts.Master)

@@ -4,10 +4,10 @@
 // transactions and blocking commands keep their meaning. Package session decides what happens to a connection; this package does the I/O.
 // The proxy keeps no state on disk, and several can serve the same replica set.
 //
-// Reading order: proxy.go, router.go, topology.go and sentinel_link.go (following the sentinels),
+// Reading order: proxy.go, sets.go, endpoint.go, router.go, topology.go and sentinel_link.go (following the sentinels),
 // route.go, port.go, loop.go, conn.go, dialer.go, tunnels.go, heartbeat.go (drains), probe.go, replicas.go (read
 // port), liveness.go, self_check.go, symptoms.go, relay.go, names.go, memory.go, upstream_close.go, hangup.go,
-// shutdown.go, handover.go, migration.go.
+// shutdown.go, handover.go, handover_sets.go, migration.go, cluster.go and shards.go (Redis Cluster).
 package proxy
 
 import (
@@ -26,10 +26,8 @@ import (
 	"github.com/vedette-ha/vedette/internal/client"
 	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/internal/platform/fdstore"
-	"github.com/vedette-ha/vedette/internal/resolver"
 	"github.com/vedette-ha/vedette/internal/resume"
 	"github.com/vedette-ha/vedette/internal/web"
-	"github.com/vedette-ha/vedette/proxy/internal/relay"
 )
 
 // Defaults of [Options].
@@ -80,6 +78,11 @@ type Options struct {
 
 	Bind []string
 	Port int
+	// ShardPorts, if set, means that Master names a supervised Redis Cluster. Shard N is served on the Nth of these ports,
+	// and Port redirects there. The limits apply to each port. ReadPort and MigrateTo must be unset.
+	ShardPorts PortRange
+	// AnnounceHost is the host of ShardPorts in replies. The default is the address to which the client has connected.
+	AnnounceHost string
 	// UnixSocket is the path of a Unix socket that serves the same clients as Port, without TLS. Empty
 	// disables it.
 	UnixSocket     string
@@ -114,12 +117,18 @@ type Options struct {
 	// rollback. Only the fields from Master to ServerReload are used.
 	MigrateTo *Options
 
+	// Sets, if set, returns what the proxy serves instead of Master. One goroutine calls it once a second. A set runs for
+	// as long as its pointer is returned. HTTPPort, Store, Ready and Alive apply to the whole proxy, and are ignored in a set.
+	Sets func() []*Options
+
 	Version string // reported to the sentinels
 	// SentinelID is the myid of the sentinel in which the proxy runs, if any. Its peers then check the port.
 	SentinelID string
 	Log        zerolog.Logger
 	Ready      func() // if set, called once all ports are listening
 	Alive      func() // if set, called periodically while the event loops make progress
+
+	processLog zerolog.Logger // the Log of the proxy to which a set belongs
 }
 
 // serverOptions returns the connection options of health checks.
@@ -130,114 +139,78 @@ func (o *Options) serverOptions() client.Options {
 	}
 }
 
-// Proxy serves one replica set.
+// Proxy serves replica sets and clusters.
 type Proxy struct {
-	opts   Options
-	ports  []*port // the main port, and the read port if there is one
-	router *router
-	relay  *relay.Dialer
-	names  names
-	target *Proxy // follows Options.MigrateTo, and has no ports of its own; nil without it
-
-	serving sync.WaitGroup // the event loops
+	opts Options
+	sets setList
+	fail func(error) // stops the proxy, unless the error is nil
 }
 
 // New returns a proxy that is ready to run.
-func New(o Options) *Proxy {
+func New(o Options) *Proxy { return &Proxy{opts: o} }
+
+func (o Options) withDefaults() Options {
 	o.HoldTimeout = cmp.Or(o.HoldTimeout, DefaultHoldTimeout)
 	o.DrainTimeout = cmp.Or(o.DrainTimeout, DefaultDrainTimeout)
 	o.MaxClients = cmp.Or(o.MaxClients, DefaultMaxClients)
 	o.MaxMemory = cmp.Or(o.MaxMemory, DefaultMaxMemory)
 	o.MaxLag = cmp.Or(o.MaxLag, DefaultMaxLag)
 	o.Timeout = cmp.Or(o.Timeout, DefaultTimeout)
-	o.Sentinel.Limits = controlLimits()
-	if o.Lookup == nil && o.DialServer == nil && o.Sentinel.Dial == nil {
-		o.Lookup = resolver.System
-	}
-	if o.DialServer == nil && o.SecureServer == nil {
-		o.SecureServer = NoTLS
-	}
-	if o.DialServer == nil {
-		o.DialServer = (&net.Dialer{KeepAlive: -1}).DialContext // socket.open enables keepalive instead
-	}
-	target := newMigrationTarget(o)
-	names := insertResolver(&o)
-	dialer := insertRelay(&o)
-	return &Proxy{opts: o, relay: dialer, names: names, target: target}
+	return o
 }
 
 // Run serves clients until ctx is canceled, and then hands them over or closes them.
 func (x *Proxy) Run(ctx context.Context) error {
-	ctx, shutDown := context.WithCancel(ctx)
-	defer shutDown()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
 	var failure error
 	var once sync.Once
-	fail := func(err error) {
+	x.fail = func(err error) {
 		if err != nil {
 			once.Do(func() { failure = err })
-			shutDown()
+			cancel()
 		}
 	}
 	// The background context outlives ctx, because the proxy serves clients during most of its shutdown.
 	background, stop := context.WithCancel(context.WithoutCancel(ctx))
-	var helpers sync.WaitGroup
-	for i, number := range []int{x.opts.Port, x.opts.ReadPort} {
-		if number != 0 && failure == nil {
-			fail(x.openPort(background, i == 1))
-		}
+	var helpers, draining sync.WaitGroup
+	configs := []*Options{&x.opts}
+	if x.opts.Sets != nil {
+		configs = x.opts.Sets()
 	}
-	x.router = newRouter(&x.opts, x.ports, fail)
-	x.router.relay, x.router.names = x.relay, x.names
-	x.followMigration(fail)
-	httpPort := x.newHTTPPort(ctx.Done())
+	sets, httpPort := x.openSets(background, configs), x.newHTTPPort(ctx.Done())
 	if failure == nil {
-		fail(httpPort.Open(background, x.opts.HTTPPort, nil))
+		x.fail(httpPort.Open(background, x.opts.HTTPPort, nil))
 	}
-	previous, sockets := x.inherit()
-	for _, side := range x.sides() {
-		helpers.Go(func() { side.router.run(background) })
-		helpers.Go(func() { side.relay.Run(background) })
+	previous := takeInheritance(x.opts.Store)
+	x.startSets(background, sets, previous)
+	if err := previous.close(); err != nil {
+		x.opts.Log.Warn().Err(err).Msg("Closed the client connections of the previous process")
 	}
-	if previous != nil {
-		x.takeOver(previous, sockets)
-	}
-	for _, l := range loopsOf(x.ports) {
-		x.serving.Go(func() { fail(l.run(background)) })
-	}
-	helpers.Go(func() { x.checkSelf(ctx) })
+	x.shareProcessors()
 	helpers.Go(func() { x.reportAlive(background) })
 	if ctx.Err() == nil && x.opts.Ready != nil {
 		x.opts.Ready()
 	}
+	for x.opts.Sets != nil && sleep(ctx, reloadInterval, nil) {
+		x.reloadSets(background, &draining)
+	}
 	<-ctx.Done()
-	x.shutDown(background)
+	draining.Wait() // while the other sets are still served
+	for _, s := range x.sets.all() {
+		s.cluster.freeze()
+	}
+	shutDown(background, x.sets.endpoints(), x)
 	httpPort.Close()
 	stop()
 	helpers.Wait()
 	return failure
 }
 
-// openPort adds a port, and accepts its clients. They wait for its event loops.
-func (x *Proxy) openPort(ctx context.Context, readOnly bool) error {
-	p, err := newPort(&x.opts, readOnly)
-	if err != nil {
-		return err
-	}
-	x.ports = append(x.ports, p)
-	listeners := x.newListeners()
-	listeners.TLSHandshake, listeners.OnAccept, listeners.LoadBalancers = limitHandshakes(&x.opts), p.admit, x.opts.LoadBalancers
-	ctx, abortHandshakes := context.WithCancel(ctx)
-	p.stopListening = func() {
-		abortHandshakes()
-		listeners.Close()
-	}
-	return listeners.Open(ctx, x.opts.listenConfig(p.number(), readOnly))
-}
-
-func (x *Proxy) newListeners() *frontend.Listeners {
-	listeners := frontend.NewListeners(&x.opts.Log)
-	if listeners.Listen = x.opts.Listen; x.opts.Store != nil {
-		listeners.Reuse = x.opts.Store.Listen
+func (o *Options) newListeners() *frontend.Listeners {
+	listeners := frontend.NewListeners(&o.Log)
+	if listeners.Listen = o.Listen; o.Store != nil {
+		listeners.Reuse = o.Store.Listen
 	}
 	return listeners
 }
@@ -260,7 +233,7 @@ func limitHandshakes(o *Options) web.HandshakeFunc {
 }
 
 func (x *Proxy) newHTTPPort(stopping <-chan struct{}) *web.Port {
-	listeners := x.newListeners()
+	listeners := x.opts.newListeners()
 	return &web.Port{
 		Log:           x.opts.Log,
 		LoadBalancers: x.opts.LoadBalancers,
@@ -280,8 +253,10 @@ func (x *Proxy) reportAlive(ctx context.Context) {
 
 // awaitLoops returns once every event loop has made progress.
 func (x *Proxy) awaitLoops() {
-	for _, l := range loopsOf(x.ports) {
-		l.call(func() {})
+	for _, e := range x.sets.endpoints() {
+		for _, l := range loopsOf(e.ports) {
+			l.call(func() {})
+		}
 	}
 }
 

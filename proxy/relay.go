@@ -37,7 +37,7 @@ func (t *topology) relays() (addrs []string) {
 	return addrs
 }
 
-func (x *Proxy) gatherRelay(out *web.Samples) {
+func (x *endpoint) gatherRelay(out *web.Samples) {
 	fault, name := x.relay.Status(), x.opts.Master
 	out.Flag(web.Gauge("vedette_proxy_relayed", "Whether the proxy connects to the master through a sentinel.", "master"), fault.Relay != "", name)
 	out.Flag(web.Gauge("vedette_proxy_master_unreachable", "Whether the sentinels can reach the master, but the proxy cannot, even through them.", "master"),

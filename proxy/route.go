@@ -25,6 +25,8 @@ type route struct {
 	identity  session.Master // tells the master from another process at its address
 	inherited bool           // master is the last one that the previous process knew
 
+	shard int // in a cluster, the number of the master's shard; 0 keeps the current one
+
 	side      *Options // in a migration, how to reach these servers
 	migrating bool     // a cutover or rollback is closing or opening a side
 }
@@ -35,7 +37,9 @@ const reconfigureTime = time.Minute
 // setRoute applies a new route. It runs on the event loop.
 func (l *eventLoop) setRoute(r route) {
 	old, d := l.route, &l.dialer
-	if old.inherited && r.master == "" {
+	if r.shard != 0 && r.shard != l.upstreamShard() {
+		l.changeShard(r.shard)
+	} else if old.inherited && r.master == "" {
 		return
 	}
 	l.route = r
@@ -71,11 +75,29 @@ func (l *eventLoop) setRoute(r route) {
 		if r.switchesAsPlanned(&old) && !l.readOnly {
 			c.session.NotePlannedFailover()
 		}
-		c.leaving = c.addr != "" && !slices.Contains(r.servers, c.addr)
+		c.leaving = c.changesShard || c.addr != "" && !slices.Contains(r.servers, c.addr)
 		if c.leaving && c.addr == old.master && old.master != r.master && old.busy {
 			c.session.ServerBusy()
 		}
 		c.session.Hold(r.draining || c.leaving)
+		l.touch(c)
+	}
+}
+
+// upstreamShard returns the shard to which the loop connects, or 0 outside a cluster.
+func (l *eventLoop) upstreamShard() int {
+	if l.shared.Shard == nil {
+		return 0
+	}
+	return l.shared.Shard.Upstream
+}
+
+// changeShard makes all sessions move to another shard, once they have their replies.
+func (l *eventLoop) changeShard(number int) {
+	l.shared.Shard.Upstream, l.dialer.routedAt = number, l.now()
+	for c := range l.conns.All() {
+		c.leaving, c.changesShard = true, true
+		c.session.Hold(true)
 		l.touch(c)
 	}
 }

@@ -26,6 +26,11 @@ type router struct {
 	// migration is shared with the router of the other side. It is nil without Options.MigrateTo.
 	migration *migration
 
+	shard   *shardRouter  // nil outside a cluster
+	polls   chan struct{} // holds one pending requestPoll
+	stopped chan struct{} // closed when run returns
+
+	master   string // the name that the sentinels are asked for
 	topology *topology
 	problems map[string]string // the last one logged for each sentinel, by address
 	// stops the goroutine that polls each sentinel, by address
@@ -50,6 +55,7 @@ type router struct {
 
 func newRouter(opts *Options, ports []*port, fail func(error)) *router {
 	return &router{opts: opts, id: rand.Text(), ports: ports, fail: fail, inbox: make(chan func()),
+		master: opts.Master, polls: make(chan struct{}, 1), stopped: make(chan struct{}),
 		topology: newTopology(opts.Sentinels), links: map[string]context.CancelFunc{}, samplers: map[string]context.CancelFunc{},
 		listeners: map[string]context.CancelFunc{}, wakes: map[string]chan struct{}{}, prober: map[string]context.CancelFunc{},
 		pool: replicaPool{maxLag: opts.MaxLag, replicas: map[string]*replica{}, runIDs: map[string]string{}}}
@@ -57,6 +63,7 @@ func newRouter(opts *Options, ports []*port, fail func(error)) *router {
 
 // run follows the sentinels until ctx is canceled.
 func (d *router) run(ctx context.Context) {
+	defer close(d.stopped)
 	defer d.names.resolver.Close()
 	defer d.running.Wait()
 	d.running.Go(func() { d.reloadSentinels(ctx) })
@@ -65,6 +72,8 @@ func (d *router) run(ctx context.Context) {
 		select {
 		case do := <-d.inbox:
 			do()
+		case <-d.polls:
+			d.wakeLinks()
 		case <-ctx.Done():
 			return
 		}
@@ -77,15 +86,24 @@ func (d *router) call(ctx context.Context, do func()) {
 	select {
 	case d.inbox <- func() { do(); close(returned) }:
 		<-returned
+	case <-d.stopped:
 	case <-ctx.Done():
 	}
 }
 
+// requestPoll makes the router poll all sentinels. Any goroutine may call it, and it does not block.
+func (d *router) requestPoll() {
+	select {
+	case d.polls <- struct{}{}:
+	default:
+	}
+}
+
 func (d *router) updateLinks(ctx context.Context) {
-	t := d.topology
+	t, master, borrows := d.topology, d.master, d.shard.borrows()
 	d.reconcile(ctx, d.links, t.tracker.Sentinels(), func(ctx context.Context, addr string) {
-		l := &sentinelLink{d: d, opts: d.opts, addr: addr, wake: make(chan struct{}, 1)}
-		d.call(ctx, func() { d.wakes[addr] = l.wake })
+		l := &sentinelLink{d: d, opts: d.opts, addr: addr, master: master, borrows: borrows, wake: make(chan struct{}, 1)}
+		l.tell(ctx, func() { d.wakes[addr] = l.wake })
 		l.run(ctx)
 	})
 	maps.DeleteFunc(d.wakes, func(addr string, _ chan struct{}) bool { return d.links[addr] == nil })
@@ -118,9 +136,11 @@ func (d *router) reconcile(ctx context.Context, running map[string]context.Cance
 
 // observe applies a sentinel's report and passes the resulting routes to the ports.
 func (d *router) observe(addr string, r report) {
+	oldMaster := d.topology.master()
+	if d.topology.observe(time.Now(), addr, r); d.shard != nil {
+		d.observeShard(&r)
+	}
 	t, log := d.topology, &d.opts.Log
-	oldMaster := t.master()
-	t.observe(time.Now(), addr, r)
 	d.names.prefetch(t.tracker.Members())
 	d.relay.Follow(t.master().Addr, t.relays())
 	d.publish()
@@ -131,14 +151,19 @@ func (d *router) observe(addr string, r report) {
 		case d.problems[addr]:
 		case "":
 			log.Info().Str("sentinel", addr).Msg("The proxy can use a sentinel again")
+		case unknownShardError{name: d.master}.Error():
+			if d.shard.cluster.slotMap() != nil { // the shard is being added or removed
+				break
+			}
+			fallthrough
 		default:
 			log.Warn().Str("sentinel", addr).Str("cause", problems[addr]).Msg("The proxy cannot use a sentinel")
 		}
 	}
 	d.problems = problems
-	if master := t.master(); master != oldMaster {
+	if master := t.master(); master != oldMaster && master.Addr != "" {
 		d.alertUntil.Store(nil)
-		log.Info().Str("master", d.opts.Master).Str("addr", master.Addr).Uint64("epoch", master.Epoch).Msg("Routing clients to the master")
+		log.Info().Str("master", d.master).Str("addr", master.Addr).Uint64("epoch", master.Epoch).Msg("Routing clients to the master")
 	}
 }
 
@@ -180,6 +205,9 @@ func (d *router) publish() {
 			routes[i] = d.readRoute(routes[i])
 		} else {
 			routes[i].standby = d.topology.replicas()
+		}
+		if d.shard != nil {
+			routes[i].shard = d.shard.upstream
 		}
 	}
 	if d.migration != nil {

@@ -27,7 +27,7 @@ const (
 
 // checkSelf records the faults that clients suffer before their requests reach an event loop, until ctx is
 // canceled. A sentinel's proxy is checked by that sentinel's peers instead.
-func (x *Proxy) checkSelf(ctx context.Context) {
+func (x *endpoint) checkSelf(ctx context.Context) {
 	o, recorder := &x.opts, signals.Of(&x.opts.Log)
 	if recorder == nil || o.Listen != nil || o.SentinelID != "" {
 		return

@@ -20,7 +20,7 @@ func TestSelfCheckReportsMissingSocket(t *testing.T) {
 			log, recorder := signals.Attach(zerolog.New(t.Output()))
 			ctx, cancel := context.WithTimeout(t.Context(), 15*time.Second)
 			defer cancel()
-			(&Proxy{opts: Options{Log: log, UnixSocket: path}}).checkSelf(ctx)
+			(&endpoint{opts: Options{Log: log, UnixSocket: path}}).checkSelf(ctx)
 			if got := recorder.Notable(); len(got) != want || want > 0 && got[0].Name != info.SignalUnixSocket {
 				t.Errorf("%q: %+v", path, got)
 			}

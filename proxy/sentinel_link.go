@@ -1,7 +1,6 @@
 package proxy
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -18,6 +17,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/discovery"
 	"github.com/vedette-ha/vedette/internal/proxymsg"
 	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/internal/slot"
 )
 
 const (
@@ -29,8 +29,8 @@ const (
 	deniedInterval = 2 * time.Second
 )
 
-// ErrCluster means that the proxy was pointed at a Redis Cluster.
-var ErrCluster = errors.New("the proxy does not support Redis Cluster; connect with a cluster client")
+// ErrCluster means that the proxy was pointed at a Redis Cluster without [Options.ShardPorts], or at one of its nodes.
+var ErrCluster = errors.New("the proxy serves a Redis Cluster only through its sentinels, and with --shard-ports")
 
 // controlLimits bound the replies to the proxy's own commands.
 func controlLimits() resp.ReaderLimits {
@@ -45,6 +45,11 @@ type sentinelLink struct {
 	addr string
 	wake chan struct{} // holds one pending poll; never closed
 
+	master    string
+	borrows   bool // the port is not that master's own, so it does not register
+	slots     *slot.Map
+	slotsText string
+
 	// the sentinel's latest instruction to hold or release requests, as passed to the ports
 	order      proxymsg.DrainOrder
 	sent       proxymsg.Heartbeat // the last one
@@ -54,14 +59,24 @@ type sentinelLink struct {
 	owesLeave bool
 }
 
+// tell runs do on the router's goroutine, unless the router has stopped the link: it may follow another master now.
+func (l *sentinelLink) tell(ctx context.Context, do func()) {
+	l.d.call(ctx, func() {
+		if ctx.Err() == nil {
+			do()
+		}
+	})
+}
+
 func (l *sentinelLink) run(ctx context.Context) {
 	for {
 		err := l.serve(ctx)
 		if ctx.Err() != nil {
 			return
 		}
-		l.d.call(ctx, func() {
-			if l.d.observe(l.addr, report{problem: describe(err)}); errors.Is(err, ErrCluster) {
+		unknown, _ := errors.AsType[unknownShardError](err)
+		l.tell(ctx, func() {
+			if l.d.observe(l.addr, report{problem: describe(err), otherShard: unknown.other}); errors.Is(err, ErrCluster) {
 				l.d.refuse(err)
 			}
 		})
@@ -115,9 +130,11 @@ func (l *sentinelLink) serve(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		l.d.call(ctx, func() { l.d.observe(l.addr, r) })
+		l.tell(ctx, func() { l.d.observe(l.addr, r) })
 		if first {
-			subscriber.Go(func() { l.checkNewConnections(ctx) })
+			if l.d.shard.isEntry() {
+				subscriber.Go(func() { l.checkNewConnections(ctx) })
+			}
 			subscriber.Go(func() {
 				for l.subscribe(ctx); sleep(ctx, redialInterval, nil); {
 					l.subscribe(ctx)
@@ -155,7 +172,7 @@ func (l *sentinelLink) subscribe(ctx context.Context) {
 	for ok := c.Flush(ctx) == nil; ok; {
 		v, err := c.Receive(ctx)
 		ok = err == nil || v.Err() != nil
-		if len(v.Array) == 3 && v.Array[0].Text() == "message" && !slices.Contains(strings.Fields(v.Array[2].Text()), l.opts.Master) {
+		if len(v.Array) == 3 && v.Array[0].Text() == "message" && !slices.Contains(strings.Fields(v.Array[2].Text()), l.master) {
 			continue
 		}
 		select {
@@ -167,10 +184,10 @@ func (l *sentinelLink) subscribe(ctx context.Context) {
 
 // poll queries the sentinel in one round trip.
 func (l *sentinelLink) poll(ctx context.Context, c *client.Conn) (r report, err error) {
-	commands := append([][]any{{"PING"}}, discovery.Commands(l.opts.Master)...)
+	commands := append([][]any{{"PING"}}, discovery.Commands(l.master)...)
 	// Send the heartbeat before reading the master's address. If its reply ends a planned failover,
 	// held requests are then never released to the old master.
-	registers := time.Since(l.rejectedAt) >= heartbeatRetryInterval && (l.d.migration.serves(l.d) || l.owesLeave)
+	registers := !l.borrows && time.Since(l.rejectedAt) >= heartbeatRetryInterval && (l.d.migration.serves(l.d) || l.owesLeave)
 	if registers {
 		commands[0] = l.heartbeat()
 		l.owesLeave = true
@@ -186,6 +203,11 @@ func (l *sentinelLink) poll(ctx context.Context, c *client.Conn) (r report, err 
 		return r, l.diagnose(ctx, c, cmp.Or(replies[1].Err(), err))
 	}
 	master := r.Fields
+	if l.d.shard != nil {
+		if r.slots, err = l.parseSlotMap(master); err != nil {
+			return r, err
+		}
+	}
 	r.busy, r.noLoss = field(master, "trouble") == "busy", field(master, "no-loss-state")
 	if r.silence = milliseconds(master, "last-ok-ping-reply"); field(master, "num-slaves") != "0" && field(master, "failover-paused-for") == "" {
 		r.downAfter = milliseconds(master, "down-after-milliseconds")
@@ -203,7 +225,9 @@ func (l *sentinelLink) poll(ctx context.Context, c *client.Conn) (r report, err 
 
 // diagnose turns an error reply into an error that tells the operator what is misconfigured.
 func (l *sentinelLink) diagnose(ctx context.Context, c *client.Conn, refusal error) error {
-	switch name := l.opts.Master; {
+	switch name := l.master; {
+	case l.d.shard != nil && strings.Contains(refusal.Error(), "No such master"):
+		return l.findShard(ctx, c)
 	case strings.Contains(refusal.Error(), "unknown command"):
 		if v, _ := c.Do(ctx, "INFO", "cluster"); strings.Contains(v.Text(), "cluster_enabled:1") {
 			return fmt.Errorf("%s is a cluster node: %w", l.addr, ErrCluster)
@@ -212,16 +236,12 @@ func (l *sentinelLink) diagnose(ctx context.Context, c *client.Conn, refusal err
 	case strings.Contains(refusal.Error(), "No such master"):
 		// Check whether name is a Redis Cluster. Sentinels monitor its shards as NAME/1, NAME/2 and so
 		// on.
-		if v, _ := c.Do(ctx, "SENTINEL", "INFO-CACHE", name+"/1"); containsText(v, "cluster_enabled:1") {
+		if v, _ := c.Do(ctx, "SENTINEL", "MASTER", slot.ShardName(name, 1)); field(v, slot.MapField) != "" {
 			return fmt.Errorf("%q is a cluster: %w", name, ErrCluster)
 		}
 		return fmt.Errorf("it does not monitor a master named %q; vedette status lists the masters", name)
 	}
 	return refusal
-}
-
-func containsText(v resp.Value, text string) bool {
-	return bytes.Contains(v.Str, []byte(text)) || slices.ContainsFunc(v.Array, func(e resp.Value) bool { return containsText(e, text) })
 }
 
 // describe explains why a sentinel or data server cannot be queried.

@@ -19,13 +19,18 @@ const settleTime = 100 * time.Millisecond
 // maxHandoverDelay limits the second step while other clients wait for their handover.
 func (o *Options) maxHandoverDelay() time.Duration { return max(o.DrainTimeout/10, time.Second) }
 
-// shutDown returns once the event loops have ended.
-func (x *Proxy) shutDown(ctx context.Context) {
-	loops := loopsOf(x.ports)
+// shutDown returns once the endpoints have ended. They take each step together. exiting, unless it is nil, hands
+// their clients over to its successor.
+func shutDown(ctx context.Context, endpoints []*endpoint, exiting *Proxy) {
+	var loops []*eventLoop
+	for _, x := range endpoints {
+		x.stopSelfCheck()
+		loops = append(loops, loopsOf(x.ports)...)
+	}
 	for _, l := range loops {
 		l.post(l.beginStop)
 	}
-	parcel := x.newParcel()
+	parcel := exiting.newParcel()
 	for _, l := range loops {
 		select {
 		case <-l.stop.finished:
@@ -33,16 +38,27 @@ func (x *Proxy) shutDown(ctx context.Context) {
 		}
 	}
 	var leaving sync.WaitGroup
-	defer leaving.Wait()
-	leaving.Go(func() { x.leave(ctx) })
-	for _, p := range x.ports {
-		p.stopListening()
+	for _, x := range endpoints {
+		leaving.Go(func() { x.leave(ctx) })
+		for _, p := range x.ports {
+			p.stopListening()
+		}
 	}
 	for _, l := range loops {
 		l.post(func() { l.beginSettling(ctx, parcel != nil) })
 	}
-	if x.serving.Wait(); parcel != nil {
-		x.handOver(ctx, parcel)
+	for _, x := range endpoints {
+		x.serving.Wait()
+	}
+	if parcel != nil {
+		exiting.handOver(ctx, endpoints, parcel)
+	}
+	leaving.Wait()
+	for _, x := range endpoints {
+		x.stop()
+	}
+	for _, x := range endpoints {
+		x.helpers.Wait()
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/vedette-ha/vedette/internal/discovery"
 	"github.com/vedette-ha/vedette/internal/proxymsg"
+	"github.com/vedette-ha/vedette/internal/slot"
 	"github.com/vedette-ha/vedette/proxy/internal/session"
 )
 
@@ -30,6 +31,9 @@ type report struct {
 	downAfter time.Duration
 	order     proxymsg.DrainOrder
 	at        time.Time // when it was received
+
+	slots      *slot.Map // of a shard's cluster
+	otherShard int       // see unknownShardError
 }
 
 // topology derives the routes from the sentinels' reports. It does no I/O.

@@ -67,6 +67,15 @@ func (t *Tracker) SetSeeds(seeds []string) {
 	}
 }
 
+// Learn adds sentinels that another Tracker of the deployment knows. The configured ones may all be down.
+func (t *Tracker) Learn(now time.Time, addrs []string) {
+	for _, addr := range addrs {
+		if t.source(addr) == nil {
+			t.sources = append(t.sources, &source{addr: addr, listedAt: now})
+		}
+	}
+}
+
 func (t *Tracker) source(addr string) *source {
 	if i := slices.IndexFunc(t.sources, func(s *source) bool { return s.addr == addr }); i >= 0 {
 		return t.sources[i]

@@ -3,6 +3,7 @@ package daemon
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -33,6 +34,12 @@ func BeginService(env Env, key string) *Service {
 
 // Log returns the service's logger.
 func (s *Service) Log() zerolog.Logger { return s.p.log.Logger }
+
+// NewLog returns a logger with the same output, whose warnings are recorded separately.
+func (s *Service) NewLog() zerolog.Logger {
+	log, _ := logging.New(logging.Settings{}, false, s.p.env.Out) // fails only with a log file
+	return log.Logger
+}
 
 // End records the result of the service. It must not be deferred, or a panic would count as a graceful shutdown.
 func (s *Service) End(err error) {
@@ -73,13 +80,32 @@ func (s *Service) ProxyStore(handover bool) *fdstore.Store {
 func (s *Service) RunProxy(ctx context.Context, o proxy.Options, check func(context.Context) error) error {
 	defer s.watch(ctx, check)()
 	p := &s.p
-	o.MaxClients = limitProxyClients(&o, frontend.MaxClientsForFileLimit())
+	if sets := o.Sets; sets == nil {
+		o.MaxClients = limitProxyClients(&o, frontend.MaxClientsForFileLimit())
+	} else {
+		var known []*proxy.Options
+		o.Sets = func() []*proxy.Options {
+			current := sets()
+			for _, set := range current {
+				if !slices.Contains(known, set) {
+					set.MaxClients = limitProxyClients(set, frontend.MaxClientsForFileLimit())
+					s.announceProxy(set)
+				}
+			}
+			known = current
+			return current
+		}
+	}
 	if p.notifier = systemd.NewNotifier("auto"); p.notifier.Enabled() {
 		o.Alive = p.notifier.Beat
 	}
 	o.Ready = func() {
-		p.log.Info().Str("version", o.Version).Str("master", o.Master).Strs("bind", o.Bind).Int("port", o.Port).Msg("Ready to accept connections")
-		p.exit.Announce(append([]string{"*"}, o.Bind...), o.Port) // sentinels may know it by an address that it does not bind
+		event := p.log.Info().Str("version", o.Version)
+		if o.Sets == nil {
+			event.Str("master", o.Master).Strs("bind", o.Bind).Int("port", o.Port)
+			s.announceProxy(&o)
+		}
+		event.Msg("Ready to accept connections")
 		p.setReady()
 	}
 	if err := p.notifier.Supervise(ctx, proxy.New(o).Run); err != nil {
@@ -87,6 +113,15 @@ func (s *Service) RunProxy(ctx context.Context, o proxy.Options, check func(cont
 	}
 	p.log.Info().Msg("The proxy has shut down")
 	return nil
+}
+
+// announceProxy makes the exit record known under the proxy's port, and that of its first shard.
+func (s *Service) announceProxy(o *proxy.Options) {
+	for _, port := range []int{o.Port, o.ShardPorts.First} {
+		if port != 0 {
+			s.p.exit.Announce(append([]string{"*"}, o.Bind...), port) // sentinels may know it by an address that it does not bind
+		}
+	}
 }
 
 // watch is watchLifecycle with a check of the binary, followed by check.

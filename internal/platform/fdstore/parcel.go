@@ -34,6 +34,8 @@ type Parcel struct{ sender *os.File }
 // NewParcel adds an empty parcel to the store, and verifies that the store has kept it. The caller must close it.
 // If CheckSuccessor fails, it empties the store instead, so that the next process finds its ports free.
 func (s *Store) NewParcel() (*Parcel, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	if s.CheckSuccessor != nil {
 		if err := s.CheckSuccessor(); err != nil {
 			for _, name := range s.listeners {
@@ -90,6 +92,8 @@ func (p *Parcel) Close() { p.sender.Close() }
 // Take returns what the previous process has passed to [Parcel.Fill], if anything. If that process died meanwhile,
 // the last connections are missing. Take also closes the stored listeners that [Store.Listen] has not claimed.
 func (s *Store) Take() (state []byte, conns []int, err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	s.dropListeners()
 	for f := s.claim(parcelName); f != nil; f = s.claim(parcelName) {
 		if state == nil && err == nil {

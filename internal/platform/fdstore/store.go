@@ -9,6 +9,8 @@ import (
 	"io"
 	"net"
 	"os"
+	"slices"
+	"sync"
 	"syscall"
 	"time"
 
@@ -22,11 +24,12 @@ const notifyTimeout = 2 * time.Second
 // ErrNotKept means that the service manager has closed a descriptor instead of storing it.
 var ErrNotKept = errors.New("the service manager stores no file descriptors; the unit needs FileDescriptorStoreMax=64")
 
-// Store is the file descriptor store of a service. It is not safe for concurrent use.
+// Store is the file descriptor store of a service. It is safe for concurrent use.
 type Store struct {
 	// CheckSuccessor, if set, returns why nothing should be left to the next process.
 	CheckSuccessor func() error
 
+	mu        sync.Mutex
 	listeners []string   // the names of those in use
 	socket    string     // the address for notifications
 	inherited []*os.File // what the previous process has left, and this one has not claimed yet
@@ -50,8 +53,12 @@ func New(socket string, inherited []*os.File) *Store {
 // Listen returns the stored listener for an address. If there is none, it calls open and stores the result.
 // Connections then wait in the accept queue while no process runs, even after a crash.
 func (s *Store) Listen(address string, open func() (net.Listener, error)) (net.Listener, error) {
-	name := fmt.Sprintf("listener-%.8x", sha256.Sum256([]byte(address))) // names cannot contain colons
-	s.listeners = append(s.listeners, name)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	name := listenerName(address)
+	if !slices.Contains(s.listeners, name) {
+		s.listeners = append(s.listeners, name)
+	}
 	if f := s.claim(name); f != nil {
 		ln, err := net.FileListener(f)
 		if f.Close(); err == nil && isReachable(ln) {
@@ -75,6 +82,26 @@ func (s *Store) Listen(address string, open func() (net.Listener, error)) (net.L
 		_ = s.notify("FDSTORE=1\nFDNAME="+name, socket) // the next process opens the listener again
 	}
 	return ln, nil
+}
+
+// listenerName hashes an address, because names cannot contain colons.
+func listenerName(address string) string {
+	return fmt.Sprintf("listener-%.8x", sha256.Sum256([]byte(address)))
+}
+
+// Has reports whether the previous process has left a listener for an address.
+func (s *Store) Has(address string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	name := listenerName(address)
+	return slices.ContainsFunc(s.inherited, func(f *os.File) bool { return f != nil && f.Name() == name })
+}
+
+// Forget removes listeners from the store, so that closing them frees their addresses.
+func (s *Store) Forget(addresses ...string) {
+	for _, address := range addresses {
+		s.remove(listenerName(address))
+	}
 }
 
 // isReachable reports false for a Unix socket whose file has been deleted.

@@ -79,7 +79,7 @@ func (d *Dialer) connectThrough(ctx context.Context, sentinel, addr string) (net
 	if err != nil {
 		return nil, err
 	}
-	if _, err = c.Do(ctx, "SENTINEL", "RELAY", d.opts.Master, addr); err == nil {
+	if _, err = c.Do(ctx, "SENTINEL", "RELAY", *d.master.Load(), addr); err == nil {
 		err = c.NetConn().SetDeadline(time.Time{})
 	}
 	if err != nil {

@@ -12,6 +12,7 @@ import (
 	"errors"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -44,6 +45,7 @@ type Options struct {
 // Dialer connects to data servers. It is safe for concurrent use.
 type Dialer struct {
 	opts   Options
+	master atomic.Pointer[string]
 	doubts chan struct{} // holds one pending request for a search; never closed
 
 	mu    sync.Mutex // guards what follows, and the fields of each path; never held during I/O
@@ -74,8 +76,13 @@ func newPath(addr string) *path {
 // New returns a Dialer that dials directly until [Dialer.Run] finds a reason not to.
 func New(o Options) *Dialer {
 	o.Sentinel.Hurry, o.Sentinel.BufferBytes = true, 512
-	return &Dialer{opts: o, doubts: make(chan struct{}, 1), path: newPath(""), dials: map[*context.CancelCauseFunc]string{}}
+	d := &Dialer{opts: o, doubts: make(chan struct{}, 1), path: newPath(""), dials: map[*context.CancelCauseFunc]string{}}
+	d.SetMaster(o.Master)
+	return d
 }
+
+// SetMaster replaces [Options.Master].
+func (d *Dialer) SetMaster(name string) { d.master.Store(&name) }
 
 func (d *Dialer) locked(do func()) {
 	d.mu.Lock()

@@ -151,6 +151,10 @@ func (s *Session) resolveLastIDs(r *request, args [][]byte) bool {
 		}
 		s.ask(func(v resp.Value) {
 			r := &s.pending()[0] // look r up again: the queue may have been reallocated
+			if (clustered{s}).refusesOwnRequest(v) {
+				s.reject(v.Text())
+				return
+			}
 			if v.Err() != nil {
 				r.policy = replayNever
 			} else {

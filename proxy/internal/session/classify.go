@@ -61,6 +61,7 @@ type class struct {
 	// it issues or uses a cursor or client ID, which is valid on one server
 	usesCursor bool
 	quick      bool // it is too fast to hang a server
+	topology   bool // its reply names cluster nodes
 }
 
 func (c class) hasIdentifiers() bool { return c.usesCursor || c.kind == kindIdentifier }
@@ -88,7 +89,7 @@ func newClassTable() classTable {
 		}
 	}
 	for k, names := range map[kind]string{
-		kindSetting: "SELECT,CLIENT SETNAME,CLIENT SETINFO,CLIENT NO-EVICT,CLIENT NO-TOUCH,CLIENT IMPORT-SOURCE",
+		kindSetting: "SELECT,READONLY,READWRITE,CLIENT SETNAME,CLIENT SETINFO,CLIENT NO-EVICT,CLIENT NO-TOUCH,CLIENT IMPORT-SOURCE",
 		kindMulti:   "MULTI", kindExec: "EXEC", kindDiscard: "DISCARD", kindWatch: "WATCH", kindUnwatch: "UNWATCH",
 		kindTracking: "CLIENT TRACKING", kindCaching: "CLIENT CACHING", kindScan: "SCAN,HSCAN,SSCAN,ZSCAN",
 		kindEval: "EVAL,EVAL_RO", kindEvalSHA: "EVALSHA,EVALSHA_RO", kindScriptLoad: "SCRIPT LOAD", kindScriptFlush: "SCRIPT FLUSH",
@@ -106,6 +107,8 @@ func newClassTable() classTable {
 	t.update("MIGRATE,FT.CONFIG,SCRIPT KILL,FUNCTION KILL,FT.CURSOR,FT.CURSOR READ", func(c *class) { c.policy = replayNever })
 	t.update("SCAN,HSCAN,SSCAN,ZSCAN,FT.CURSOR,FT.CURSOR READ,FT.CURSOR DEL,CLIENT ID", func(c *class) { c.usesCursor = true })
 	t.update("SET,SETEX,PSETEX,MSET,SUBSCRIBE,PSUBSCRIBE,SSUBSCRIBE,UNSUBSCRIBE,PUNSUBSCRIBE,SUNSUBSCRIBE", func(c *class) { c.quick = true })
+	t.update("CLUSTER SLOTS,CLUSTER SHARDS,CLUSTER NODES,CLUSTER MYID,CLUSTER MYSHARDID,CLUSTER REPLICAS,CLUSTER SLAVES",
+		func(c *class) { c.topology, c.policy = true, replayAlways })
 	t.update("XREAD,XREADGROUP,TS.READ", func(c *class) { c.blockOpt = true })
 	t.update("ROLE,LASTSAVE,CONFIG GET,CLIENT LIST,CLIENT NO-EVICT,SLOWLOG GET,SLOWLOG LEN,LATENCY LATEST,LATENCY HISTOGRAM,"+
 		"LATENCY HISTORY,MODULE LIST,ACL LIST,ACL USERS,ACL GETUSER", func(c *class) { c.policy, c.writes = replayAlways, false })

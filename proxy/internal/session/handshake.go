@@ -11,7 +11,7 @@ import (
 const causeNotMaster = "the server is not a master"
 
 const (
-	errCluster    = "ERR The proxy does not support Redis Cluster. Connect with a cluster client"
+	errCluster    = "ERR The proxy serves a Redis Cluster only with --shard-ports"
 	errLooksLocal = "DENIED The data server would treat this remote client as local, because the proxy reaches it " +
 		"over loopback. Let the sentinels monitor it at a network address"
 )
@@ -155,6 +155,8 @@ func (s *Session) attach(hello, v resp.Value) {
 		s.Close(ServerClosed)
 	case code == resume.RetryPrefix:
 		s.reject(strings.TrimPrefix(v.Text(), code+" "))
+	case code != "" && code != "NOAUTH" && s.shared.Shard != nil:
+		s.reject("the cluster node cannot resume sessions, and may need an upgrade: " + v.Text())
 	case code != "" && code != "NOAUTH":
 		s.shared.noteLacksSessions(s.link.Server)
 		s.identifyPlain(hello)
@@ -206,7 +208,7 @@ func (s *Session) checkServer(hello resp.Value) bool {
 	role, _ := hello.Lookup("role")
 	id, _ := hello.Lookup("id")
 	switch code := errorCode(hello); {
-	case mode.Text() == "cluster":
+	case mode.Text() == "cluster" && s.shared.Shard == nil:
 		s.fail(errCluster, ServerClosed)
 	case code == "" && role.Text() != "master" && !s.cfg.ReadOnly:
 		s.reject(causeNotMaster)
@@ -248,6 +250,9 @@ func (s *Session) restore(o origin, recorded uint64, proven bool) {
 	}
 	if s.origin = o; s.onCursorServer() {
 		s.shared.noteCursorOrigin(o)
+	}
+	if !(clustered{s}).restore() {
+		return
 	}
 	if requestMessages(s); s.resumed {
 		s.restoreAttributes()
@@ -319,9 +324,9 @@ func (s *Session) restoreTransaction() {
 func (s *Session) checkRestored(v resp.Value) {
 	switch code := errorCode(v); {
 	case code == "LOADING" || code == "BUSY" || code == "MASTERDOWN" || code == "READONLY",
-		code != "" && s.refusesTemporarily([]byte("-"+v.Text())):
+		code != "" && s.refusesTemporarily([]byte("-"+v.Text())), clustered{s}.refusesOwnRequest(v):
 		s.reject(v.Text())
-	case code != "":
+	case code != "" && !clustered{s}.redirectsTransaction(v):
 		s.Close(StateLost)
 	case len(s.link.internal) == 0 && s.phase == Handshaking:
 		s.phase, s.link.restoring, s.link.internal = Active, false, nil

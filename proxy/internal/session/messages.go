@@ -17,6 +17,7 @@ import (
 type notes struct {
 	seen    bool   // the server has sent one
 	counter *int64 // the field of the position toward which the next push counts, if any
+	dropped bool   // see resume.NoteDropped
 	// filter is set while a session that is passed through may still get notes.
 	filter *noteFilter
 }
@@ -50,6 +51,10 @@ func receivePush(s *Session, start, rest []byte) {
 			*n.counter++
 			n.counter = nil
 		}
+		if n.dropped {
+			n.dropped = false
+			clustered{s}.dropChannel(rest)
+		}
 		return
 	}
 	switch n.seen = true; {
@@ -57,6 +62,8 @@ func receivePush(s *Session, start, rest []byte) {
 		n.counter = &position.Delivered
 	case string(rest) == resume.NoteNotification:
 		n.counter = &position.Notified
+	case string(rest) == resume.NoteDropped:
+		n.dropped = true
 	case string(rest) == resume.NoteGap && (position.Strict || s.cfg.CloseSubscribers):
 		s.Close(MessageGap)
 	case hasPrefix(rest, resume.NoteCheckpoint):

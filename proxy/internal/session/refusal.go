@@ -88,6 +88,10 @@ func (s *Session) takeBack(r *request, reply []byte) bool {
 		s.sendAgain()
 		s.detach()
 		s.delayRetry(scriptRetryDelay)
+	case clustered{s}.willPass(r, reply) && s.needsProofOfRefusal():
+		s.sendAgain()
+		s.detach()
+		s.delayRetry(minRetryDelay)
 	case r.kind == kindEvalSHA:
 		return s.takeBackScript(r, reply)
 	case r.runsCode: // a script can write, and then return any error
@@ -99,7 +103,7 @@ func (s *Session) takeBack(r *request, reply []byte) bool {
 	case !s.link.resumable && isDemotionError(reply):
 		s.link.refusals.demoted = true
 		s.collectRefusal(reply)
-	case r.policy != replayNever && s.refusesTemporarily(reply):
+	case r.policy != replayNever && (s.refusesTemporarily(reply) || clustered{s}.willPass(r, reply)):
 		s.collectRefusal(reply)
 	default:
 		return false
@@ -121,7 +125,7 @@ func (s *Session) needsProofOfRefusal() bool {
 func (s *Session) collectRefusal(reply []byte) {
 	c := &s.link.refusals
 	r := s.pending()[len(c.replies)]
-	refused := !r.runsCode && (isDemotionError(reply) || isUnsettledError(reply) || isDiskError(reply) ||
+	refused := !r.runsCode && (isDemotionError(reply) || isUnsettledError(reply) || isDiskError(reply) || isRoutingError(reply) ||
 		hasPrefix(reply, "-EXECABORT") || hasPrefix(reply, "+QUEUED"))
 	if c.demoted {
 		reply = nil

@@ -24,6 +24,9 @@ type replyReader struct {
 
 // WantsReplies reports whether the caller should read from the server.
 func (s *Session) WantsReplies() bool {
+	if s.link.routing.waiting {
+		return false
+	}
 	return s.ToClient.Len() < s.shared.window() || s.phase == Handshaking ||
 		s.stall.stopping && !s.shared.LowOnMemory && (s.link.prefix != nil || s.inDoubt(replayWithProof)) // only this connection has those
 }
@@ -70,6 +73,10 @@ func (s *Session) readReplies(r *replyReader, p []byte) (used int) {
 			start = r.prefix
 		}
 		push := s.isPush(start)
+		if start[0] == '-' && r.prefix == nil && (clustered{s}).awaitsMap(reply) {
+			r.scanned = 0
+			return used
+		}
 		if !push && s.expectsMoreFrames(r, start) {
 			continue
 		}
@@ -94,7 +101,7 @@ func (s *Session) streamReply(r *replyReader, part []byte) int {
 		if s.shared.LowOnMemory {
 			limit = lowMemoryWindow
 		}
-		if len(part) <= limit || len(s.link.internal) > 0 {
+		if len(part) <= limit || len(s.link.internal) > 0 || (clustered{s}).awaitsTopology() {
 			return 0
 		}
 		if s.link.refusals.demoted {
@@ -120,7 +127,7 @@ func (s *Session) answerable() bool { return s.sent > 0 || s.phase == Handshakin
 
 // isPush reports whether a frame is a Pub/Sub message, an invalidation or a note, and not a reply.
 func (s *Session) isPush(frame []byte) bool {
-	if frame[0] == resume.NoteType {
+	if frame[0] == resume.NoteType || s.link.notes.dropped {
 		return true
 	}
 	if frame[0] == '>' {
@@ -179,6 +186,9 @@ func (s *Session) answer(start, rest []byte) {
 	r := &s.pending()[0]
 	if r.kind != kindPlain || s.cfg.ReadOnly {
 		rest = s.translate(r, start, rest)
+	}
+	if s.shared.Shard != nil && bytes.Equal(start, rest) { // neither streamed nor translated
+		rest = clustered{s}.present(r, rest)
 	}
 	s.track(r, s.bytesOf(r, 0), start)
 	if s.deliver(rest); !isError(start) || len(s.pending()) == 0 {

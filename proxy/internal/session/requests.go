@@ -190,7 +190,7 @@ func (s *Session) FromClient(p []byte) {
 			s.stall.readAhead.record(len(p), s.now())
 		}
 		s.parse()
-		if s.forward(); s.retained() > maxRetainedBytes || s.willExceedRetention() {
+		if s.forward(); s.retained() > s.shared.maxRetained() || s.willExceedRetention() {
 			s.Shed()
 		}
 	}
@@ -207,7 +207,8 @@ func (s *Session) willExceedRetention() bool {
 
 // CanPassThrough reports whether the session would stay open after [Session.Shed].
 func (s *Session) CanPassThrough() bool {
-	return s.phase == Active && len(s.link.internal) == 0 && len(s.link.refusals.replies) == 0 && !s.cfg.ReadOnly && !s.stall.outage
+	return s.phase == Active && len(s.link.internal) == 0 && len(s.link.refusals.replies) == 0 && !s.cfg.ReadOnly && !s.stall.outage &&
+		s.shared.Shard == nil // raw replies would name the real nodes
 }
 
 // Shed frees the requests kept for resending. If possible, the session continues by forwarding raw

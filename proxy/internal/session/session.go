@@ -66,6 +66,7 @@ type Config struct {
 	// CloseSubscribers closes a subscriber that may have missed messages, instead of resubscribing.
 	CloseSubscribers bool
 	CertificateNames string // from the client's verified certificate, if any
+	Host             string // at which the client reaches the ports of a cluster
 }
 
 // Upstream describes a connection to a data server.
@@ -134,6 +135,7 @@ type link struct {
 	acked        uint64 // replies before this request number were acknowledged to the server
 	refusals     refusals
 	notes        notes
+	routing      routing
 	canceled     bool // see Cancel
 	quit         bool // the session has ended, and has asked the server to close the connection
 	// The handshake got NOAUTH, so the client's next request is forwarded without repeating the

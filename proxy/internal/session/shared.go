@@ -28,6 +28,7 @@ type Shared struct {
 	ReplacedWithin time.Duration
 	MasterFailing  bool // a sentinel has had no valid reply from the master for a while
 	Master         Master
+	Shard          *Shard // nil unless the port belongs to a cluster
 
 	// Requests counts the requests that got a reply. Recovered counts those whose reply came from the
 	// server's stored replies after a reconnect.
@@ -121,6 +122,15 @@ func (sh *Shared) window() int {
 		return lowMemoryWindow
 	}
 	return window
+}
+
+// maxRetained returns how many bytes a session may keep for resending. One that cannot be passed through needs
+// room for the largest value.
+func (sh *Shared) maxRetained() int {
+	if sh.Shard != nil {
+		return 512<<20 + maxRetainedBytes
+	}
+	return maxRetainedBytes
 }
 
 // parse returns the arguments of a request that has been framed before. They are valid until the next call.

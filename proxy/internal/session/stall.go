@@ -103,6 +103,8 @@ func (s *Session) WakeAt() time.Duration {
 	switch {
 	case s.phase == Closed || s.phase == Passthrough:
 		return 0
+	case s.link.routing.waiting:
+		return s.now() + 1
 	case s.stall.notBefore != 0:
 		return s.stall.notBefore
 	case s.stall.readAhead.active():
@@ -116,7 +118,12 @@ func (s *Session) WakeAt() time.Duration {
 }
 
 // Wake lets the session act on the passage of time.
-func (s *Session) Wake() { s.forward() }
+func (s *Session) Wake() {
+	if s.link.routing.waiting && s.phase == Active {
+		s.FromServer(nil)
+	}
+	s.forward()
+}
 
 // updateStall runs before requests are forwarded. It closes the session if the client has given up on
 // them, and otherwise begins or ends a stall.
