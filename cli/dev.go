@@ -14,6 +14,8 @@ import (
 
 	"github.com/vedette-ha/vedette/cli/internal/dev"
 	"github.com/vedette-ha/vedette/internal/platform/fscheck"
+	"github.com/vedette-ha/vedette/internal/reference/loopback"
+	"github.com/vedette-ha/vedette/internal/text/plural"
 	"github.com/vedette-ha/vedette/internal/text/screen"
 	"github.com/vedette-ha/vedette/internal/text/shellquote"
 )
@@ -33,6 +35,7 @@ func devCommand(std Streams) *cli.Command {
 			&cli.IntFlag{Name: "dashboard-port", Value: 8379, Usage: "`PORT` of the dashboard"},
 			controlPortFlag(),
 			&cli.BoolFlag{Name: "free-ports", DisableDefaultText: true, Usage: "choose free ports for those not given"},
+			&cli.IntFlag{Name: "shards", DefaultText: "none", Usage: "run a Redis Cluster with that `NUMBER` of shards, for cluster clients"},
 			&cli.StringFlag{Name: "dir", Usage: "keep the data in `DIRECTORY`, and resume from it"},
 			&cli.StringFlag{Name: "password", EnvVars: []string{"VEDETTE_DEV_PASSWORD"}, Usage: "`PASSWORD` that applications must send"},
 			&cli.BoolFlag{Name: "json", DisableDefaultText: true, Usage: "when ready, print the addresses as one line of JSON"},
@@ -46,7 +49,8 @@ const devDescription = `Runs the deployment that vedette init writes, on 127.0.0
 foreground: a master, two replicas and three sentinels in no-loss mode,
 behind a local proxy. Applications connect to redis://127.0.0.1:6379 without a
 password or a certificate. Ctrl-C stops everything, and deletes the data
-unless you pass --dir.
+unless you pass --dir. With --shards, applications use a cluster client, and
+faults hit the first shard.
 
 Inject faults from another terminal while your application runs:
 
@@ -114,6 +118,9 @@ func devOptions(c *cli.Context) (o dev.Options, err error) {
 	} else if c.IsSet("dir") {
 		return o, usagef("--dir is empty, so the data would not be kept")
 	}
+	if o.Shards = c.Int("shards"); c.IsSet("shards") && (o.Shards < 1 || o.Shards > loopback.MaxShards) {
+		return o, usagef("--shards must be between 1 and %d", loopback.MaxShards)
+	}
 	o.Password = c.String("password")
 	if o.Self, err = os.Executable(); err != nil {
 		return o, fmt.Errorf("locate the vedette binary: %w", err)
@@ -134,13 +141,20 @@ func devBanner(s dev.Status, kept bool) string {
 	if kept {
 		data = "kept in " + s.Dir
 	}
-	return fmt.Sprintf("Ready: a master, two replicas and three sentinels, behind a proxy.\n\n%s  Data       %s\n\nPress Ctrl-C to stop.\n\n", devAddresses(s), data)
+	servers := "a master, two replicas"
+	if s.Shards > 0 {
+		servers = plural.Count(s.Shards, "shard") + " of three servers"
+	}
+	return fmt.Sprintf("Ready: %s and three sentinels, behind a proxy.\n\n%s  Data       %s\n\nPress Ctrl-C to stop.\n\n", servers, devAddresses(s), data)
 }
 
 func devAddresses(s dev.Status) string {
 	password, port := "no password", ""
 	if s.NeedsPassword {
 		password = "with your --password"
+	}
+	if s.Shards > 0 {
+		password += "; use a cluster client"
 	}
 	if s.ControlPort != defaultControlPort {
 		port = fmt.Sprint(" --control-port ", s.ControlPort)

@@ -8,6 +8,7 @@ import (
 	"io"
 	"net"
 	"strconv"
+	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -24,6 +25,7 @@ type Options struct {
 	Dir                              string // absolute; "" selects a temporary directory
 	Password                         string // of applications; may be empty
 	Port, DashboardPort, ControlPort int
+	Shards                           int // 0 for a replica set
 
 	// Ready is called once, when a write would succeed.
 	Ready func(Status)
@@ -76,7 +78,7 @@ func Run(ctx context.Context, o Options) (err error) {
 	ports := child.NewPorts()
 	defer ports.Close()
 	// The only variation: a server that needs a full sync after a fault rejoins without a delay.
-	set, err := loopback.Open(loopback.Config{Dir: dir.path, Ports: ports, Binary: o.Self, ProxyPort: o.Port,
+	set, err := loopback.Open(loopback.Config{Dir: dir.path, Ports: ports, Binary: o.Self, ProxyPort: o.Port, Shards: o.Shards,
 		ServerLines: []string{"repl-diskless-sync-delay 0"}})
 	if err != nil {
 		return err
@@ -104,12 +106,12 @@ func start(ctx context.Context, set *loopback.Set, password string) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
-	c, err := client.Dial(ctx, "tcp", set.Proxy.Addr(), client.Options{Password: password})
+	c, err := client.Dial(ctx, "tcp", localAddr(set.ProxyPortOf(0)), client.Options{Password: password})
 	if err == nil {
 		defer c.Close()
-		_, err = c.Do(ctx, "SET", rand.Text(), "", "XX") // a write that changes nothing
+		_, err = c.Do(ctx, "SET", "{06S}"+rand.Text(), "", "XX") // a write to slot 0 that changes nothing
 	}
-	if err != nil {
+	if err != nil && !strings.HasPrefix(err.Error(), "MOVED ") { // the user may have moved that slot
 		return fmt.Errorf("write through the proxy: %w", err)
 	}
 	return nil

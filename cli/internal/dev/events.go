@@ -95,7 +95,7 @@ func (s *session) followSentinel(ctx context.Context, addr string, announce func
 		announce(master)
 	}
 	for v, err := c.Receive(ctx); err == nil && len(v.Array) == 3; v, err = c.Receive(ctx) {
-		if f := strings.Fields(v.Array[2].Text()); len(f) == 5 { // name, old host and port, new host and port
+		if f := strings.Fields(v.Array[2].Text()); len(f) == 5 && f[0] == s.set.MasterName(0) { // name, old host and port, new host and port
 			announce(s.set.Index(net.JoinHostPort(f[3], f[4])))
 		}
 	}

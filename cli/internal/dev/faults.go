@@ -123,7 +123,7 @@ func (s *session) failover(ctx context.Context) (string, error) {
 	s.mu.Unlock()
 	switching, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
-	record, err := s.admin.Switch(switching, admin.SwitchRequest{Name: s.set.Name, Sentinel: s.set.Sentinels[0].Addr()}, nil)
+	record, err := s.admin.Switch(switching, admin.SwitchRequest{Name: s.set.MasterName(0), Sentinel: s.set.Sentinels[0].Addr()}, nil)
 	if err == nil && !record.Succeeded() {
 		err = fmt.Errorf("the failover ended with the outcome %s", record.Outcome)
 	}

@@ -16,6 +16,7 @@ type Status struct {
 
 	URL           string `json:"url"`
 	Port          int    `json:"port"`
+	Shards        int    `json:"shards,omitempty"`
 	NeedsPassword bool   `json:"needs_password"`
 	Dashboard     string `json:"dashboard"` // a URL
 	ControlPort   int    `json:"control_port"`
@@ -31,7 +32,7 @@ const (
 )
 
 func fixedStatus(set *loopback.Set, dashboard, control net.Addr) Status {
-	return Status{URL: "redis://" + set.Proxy.Addr(), Port: set.Proxy.Port, NeedsPassword: set.Password() != "",
+	return Status{URL: "redis://" + set.Proxy.Addr(), Port: set.Proxy.Port, Shards: set.Shards(), NeedsPassword: set.Password() != "",
 		Dashboard: "http://" + dashboard.String(), ControlPort: control.(*net.TCPAddr).Port, Profile: set.Profile(), Dir: set.Dir}
 }
 

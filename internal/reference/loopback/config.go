@@ -13,6 +13,8 @@ import (
 const (
 	// Members is the number of data servers, and of sentinels.
 	Members = 3
+	// MaxShards is the limit of [Config.Shards].
+	MaxShards = 16
 	// Quorum is the number of sentinels that must report the master down.
 	Quorum = Members/2 + 1
 
@@ -33,6 +35,9 @@ type Config struct {
 
 	Name      string // of the master; the default is mymaster
 	ProxyPort int    // of the local proxy; the default is a free port
+
+	// Shards, if not 0, selects a supervised Redis Cluster with that many replica sets.
+	Shards int
 
 	// The remaining fields are variations.
 
@@ -70,7 +75,7 @@ func (c *Config) Timeout(setting string) time.Duration {
 
 // Deployment returns what c selects, for rendering configuration files.
 func (c *Config) Deployment(secrets reference.Secrets) reference.Deployment {
-	d := reference.Deployment{Master: c.name(), Quorum: Quorum, Secrets: secrets, Without: c.Without, ExtraServerLines: c.ServerLines}
+	d := reference.Deployment{Master: c.name(), Quorum: Quorum, Secrets: secrets, Sharded: c.Shards > 0, Without: c.Without, ExtraServerLines: c.ServerLines}
 	if c.DownAfter != 0 {
 		d.ExtraSentinelLines = []string{fmt.Sprintf("sentinel %s %s %d", DownAfter, d.Master, c.DownAfter.Milliseconds())}
 	}

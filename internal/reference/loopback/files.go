@@ -35,6 +35,8 @@ const (
 type storedSet struct {
 	Revision int                `json:"revision"` // of the reference that the configuration files follow
 	Hosts    [Members]hostPorts `json:"hosts"`
+	// Nodes replace the hosts' servers in a cluster. Older versions refuse a host without one.
+	Nodes []nodePorts `json:"nodes,omitempty"`
 }
 
 // hostPorts holds the ports of what one host of the reference deployment runs. An unused port is 0.
@@ -48,12 +50,25 @@ type hostPorts struct {
 
 // used returns the fields of h that a set with the configuration c needs.
 func (h *hostPorts) used(c *Config) []*int {
-	list := []*int{&h.Server, &h.Sentinel}
+	list := []*int{&h.Sentinel}
+	if c.Shards == 0 {
+		list = []*int{&h.Server, &h.Sentinel}
+	}
 	if c.Relays {
 		list = append(list, &h.Relay)
 	}
 	if !c.BareSentinels {
 		list = append(list, &h.Proxy, &h.Dashboard)
+	}
+	return list
+}
+
+func (s *Set) usedPorts() (list []*int) {
+	for i := range s.hosts {
+		list = append(list, s.hosts[i].used(&s.config)...)
+	}
+	for i := range s.nodes {
+		list = append(list, &s.nodes[i].Server, &s.nodes[i].Bus)
 	}
 	return list
 }
@@ -66,11 +81,10 @@ func SentinelName(i int) string { return fmt.Sprintf("sentinel-%d", i+1) }
 
 // create allocates ports, and writes the secrets and configuration files of a new set.
 func (s *Set) create() (err error) {
-	for i := range s.hosts {
-		for _, port := range s.hosts[i].used(&s.config) {
-			if *port, err = s.config.Ports.Free(); err != nil {
-				return err
-			}
+	s.nodes = make([]nodePorts, s.config.Shards*Members)
+	for _, port := range s.usedPorts() {
+		if *port, err = s.config.Ports.Free(); err != nil {
+			return err
 		}
 	}
 	if s.config.has(reference.Users) {
@@ -82,10 +96,17 @@ func (s *Set) create() (err error) {
 	for i := range s.hosts {
 		err = errors.Join(err, s.writeConfs(i))
 	}
+	for i := range s.nodes {
+		err = errors.Join(err, s.writeNodeConf(i))
+	}
 	if err != nil {
 		return err
 	}
-	text, _ := json.Marshal(storedSet{reference.Revision(), s.hosts}) // integers cannot fail
+	return s.writePorts()
+}
+
+func (s *Set) writePorts() error {
+	text, _ := json.Marshal(storedSet{s.revision, s.hosts, s.nodes}) // integers cannot fail
 	return s.write(portsFile, string(text)+"\n")
 }
 
@@ -97,6 +118,9 @@ func (s *Set) writeConfs(i int) error {
 	sentinel := server
 	sentinel.Port, sentinel.ProxyPort, sentinel.DashboardPort = h.Sentinel, h.Proxy, h.Dashboard
 	master := reference.Addr{Host: child.Host, Port: s.announcedPort(0)}
+	if err := s.write(filepath.Join(SentinelName(i), sentinelConf), d.SentinelConf(sentinel, master)); err != nil || d.Sharded {
+		return err
+	}
 	follows := master
 	if i == 0 {
 		follows = server.Addr
@@ -104,9 +128,7 @@ func (s *Set) writeConfs(i int) error {
 	if h.Relay != 0 {
 		d.ExtraServerLines = append(slices.Clone(d.ExtraServerLines), fmt.Sprint("replica-announce-port ", h.Relay))
 	}
-	return errors.Join(
-		s.write(filepath.Join(ServerName(i), serverConf), d.ServerConf(server, follows)),
-		s.write(filepath.Join(SentinelName(i), sentinelConf), d.SentinelConf(sentinel, master)))
+	return s.write(filepath.Join(ServerName(i), serverConf), d.ServerConf(server, follows))
 }
 
 // load reads the ports and secrets of an existing set.
@@ -119,15 +141,17 @@ func (s *Set) load() error {
 	if err := json.Unmarshal(text, &stored); err != nil {
 		return fmt.Errorf("%s: %w", s.path(portsFile), err)
 	}
-	s.hosts = stored.Hosts
+	if s.revision, s.hosts, s.nodes = stored.Revision, stored.Hosts, stored.Nodes; len(s.nodes) != s.config.Shards*Members {
+		return fmt.Errorf("the deployment in %s has %d shards, not %d", s.Dir, len(s.nodes)/Members, s.config.Shards)
+	}
 	s.config.Without |= reference.AddedAfter(stored.Revision)
 	if err := s.loadSecrets(); err != nil {
 		return err
 	}
-	for i := range s.hosts {
+	for i := range s.numServers() {
 		// CONFIG REWRITE stores an absolute path, with which the copy of a set would use the original's data.
 		err = errors.Join(err, s.replaceLine(filepath.Join(ServerName(i), serverConf), "dir", "dir ."),
-			s.replaceLine(filepath.Join(SentinelName(i), sentinelConf), "dir", "dir ."))
+			s.replaceLine(filepath.Join(SentinelName(i%Members), sentinelConf), "dir", "dir ."))
 	}
 	return errors.Join(err, s.reclaimPorts())
 }
@@ -136,19 +160,17 @@ func (s *Set) load() error {
 // killed may need a moment to release them.
 func (s *Set) reclaimPorts() error {
 	deadline := time.Now().Add(2 * time.Second)
-	for i := range s.hosts {
-		for _, port := range s.hosts[i].used(&s.config) {
-			if *port < 1 || *port > math.MaxUint16 {
-				return fmt.Errorf("%s: invalid port %d", s.path(portsFile), *port)
-			}
-			for err := child.CheckFree(*port); err != nil; err = child.CheckFree(*port) {
-				if time.Now().After(deadline) {
-					return fmt.Errorf("the deployment in %s needs port %d, by which its members know each other; stop the process that uses it: %w", s.Dir, *port, err)
-				}
-				time.Sleep(pollInterval)
-			}
-			s.config.Ports.Reserve(*port)
+	for _, port := range s.usedPorts() {
+		if *port < 1 || *port > math.MaxUint16 {
+			return fmt.Errorf("%s: invalid port %d", s.path(portsFile), *port)
 		}
+		for err := child.CheckFree(*port); err != nil; err = child.CheckFree(*port) {
+			if time.Now().After(deadline) {
+				return fmt.Errorf("the deployment in %s needs port %d, by which its members know each other; stop the process that uses it: %w", s.Dir, *port, err)
+			}
+			time.Sleep(pollInterval)
+		}
+		s.config.Ports.Reserve(*port)
 	}
 	return nil
 }
@@ -189,7 +211,7 @@ func (s *Set) SetPasswords(application, dashboard string) (err error) {
 	if application == "" {
 		line = fmt.Sprintf("user %s on nopass %s", user.Name, user.Rules)
 	}
-	for i := range s.hosts {
+	for i := range s.numServers() {
 		err = errors.Join(err, s.replaceLine(filepath.Join(ServerName(i), serverConf), "user "+user.Name, line))
 	}
 	return errors.Join(err, s.write(string(reference.ServerDefault), application+"\n"), s.write(string(reference.Dashboard), dashboard+"\n"))
@@ -224,7 +246,7 @@ func (s *Set) writeProfiles() error {
 
 func (s *Set) profileText(user string, sentinelPassword, serverPassword reference.Secret) string {
 	p := profile.Profile{Sentinels: s.Admin.Sentinels, Local: child.Host, Values: map[string]string{"master": s.Name}}
-	for i := range s.hosts {
+	for i := range s.numServers() {
 		p.Servers = append(p.Servers, s.Addr(i))
 	}
 	if s.config.has(reference.Users) {

@@ -62,8 +62,11 @@ func (s *Set) wait(ctx context.Context, down int, check func(context.Context, in
 }
 
 // Master returns the index of the master, according to the first sentinel that responds.
-func (s *Set) Master(ctx context.Context) (int, error) {
-	at, err := s.admin.MasterAddr(ctx, s.Name)
+func (s *Set) Master(ctx context.Context) (int, error) { return s.MasterOf(ctx, 0) }
+
+// MasterOf is like [Set.Master] for a shard, counted from 0.
+func (s *Set) MasterOf(ctx context.Context, shard int) (int, error) {
+	at, err := s.admin.MasterAddr(ctx, s.MasterName(shard))
 	if err == nil && s.Index(at) == NoServer {
 		err = fmt.Errorf("the master %s is not part of this deployment", at)
 	}
@@ -73,19 +76,26 @@ func (s *Set) Master(ctx context.Context) (int, error) {
 // Check evaluates the condition of [Set.WaitReplaced] once, or that of [Set.WaitReady] if down is
 // [NoServer]. Like [Set.Master], it is safe to call concurrently with any other method.
 func (s *Set) Check(ctx context.Context, down int) (master int, err error) {
-	if master, err = s.checkReplicaSet(ctx, down); err != nil || s.Proxy == nil {
-		return master, err
-	}
-	for i, p := range s.Sentinels {
-		if err := s.checkProxy(ctx, p.Addr(), master); err != nil {
-			return NoServer, fmt.Errorf("the proxy, according to %s: %w", SentinelName(i), err)
-		}
-	}
-	return master, nil
+	return s.checkShards(ctx, down, s.Proxy != nil)
 }
 
 func (s *Set) checkReplicaSet(ctx context.Context, down int) (master int, err error) {
-	if master, err = s.Master(ctx); err != nil {
+	return s.checkShards(ctx, down, false)
+}
+
+func (s *Set) checkShards(ctx context.Context, down int, withProxy bool) (master int, err error) {
+	for shard := s.numServers()/Members - 1; shard >= 0 && err == nil; shard-- {
+		if down/Members == shard {
+			master, err = s.checkShard(ctx, shard, down, withProxy)
+		} else {
+			master, err = s.checkShard(ctx, shard, NoServer, withProxy)
+		}
+	}
+	return master, err
+}
+
+func (s *Set) checkShard(ctx context.Context, shard, down int, withProxy bool) (master int, err error) {
+	if master, err = s.MasterOf(ctx, shard); err != nil {
 		return NoServer, err
 	}
 	if master == down {
@@ -93,7 +103,7 @@ func (s *Set) checkReplicaSet(ctx context.Context, down int) (master int, err er
 	}
 	// The servers come first, because a sentinel may not have noticed a restart yet.
 	for i := range s.Servers {
-		if i == down {
+		if i == down || i/Members != shard {
 			continue
 		}
 		if err := s.checkServer(ctx, i, master, down); err != nil {
@@ -103,6 +113,12 @@ func (s *Set) checkReplicaSet(ctx context.Context, down int) (master int, err er
 	for i, p := range s.Sentinels {
 		if err := s.checkSentinel(ctx, p.Addr(), master, down); err != nil {
 			return NoServer, fmt.Errorf("%s: %w", SentinelName(i), err)
+		}
+		if !withProxy {
+			continue
+		}
+		if err := s.checkProxy(ctx, p.Addr(), master); err != nil {
+			return NoServer, fmt.Errorf("the proxy, according to %s: %w", SentinelName(i), err)
 		}
 	}
 	return master, nil
@@ -143,7 +159,7 @@ func running(down int) int {
 func (s *Set) checkSentinel(ctx context.Context, sentinel string, master, down int) error {
 	replies := map[string]resp.Value{}
 	for _, subcommand := range []string{"MASTER", "REPLICAS", "CKQUORUM"} {
-		v, err := s.admin.Sentinel(ctx, sentinel, "SENTINEL", subcommand, s.Name)
+		v, err := s.admin.Sentinel(ctx, sentinel, "SENTINEL", subcommand, s.MasterName(master/Members))
 		if err != nil {
 			return err
 		}
@@ -170,12 +186,12 @@ func (s *Set) checkSentinel(ctx context.Context, sentinel string, master, down i
 
 // checkProxy returns nil if the local proxy has told the sentinel that it uses master.
 func (s *Set) checkProxy(ctx context.Context, sentinel string, master int) error {
-	v, err := s.admin.Sentinel(ctx, sentinel, "SENTINEL", "PROXIES", s.Name)
+	v, err := s.admin.Sentinel(ctx, sentinel, "SENTINEL", "PROXIES", s.MasterName(master/Members))
 	if err != nil {
 		return err
 	}
 	for _, p := range v.Array {
-		if field(p, "port") == strconv.Itoa(s.Proxy.Port) {
+		if field(p, "port") == strconv.Itoa(s.ProxyPortOf(master/Members)) {
 			return expect(p, "master-addr", s.Addr(master))
 		}
 	}

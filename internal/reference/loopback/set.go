@@ -22,6 +22,8 @@ import (
 
 // Set is a master, two replicas, three sentinels and a local proxy. Callers inject faults through the
 // processes: a killed one restarts with its data.
+//
+// In a cluster, each shard has [Members] consecutive servers, and "the master" is that of the first shard.
 type Set struct {
 	Name      string // of the master
 	Dir       string
@@ -33,10 +35,13 @@ type Set struct {
 	Secrets reference.Secrets // nil without [reference.Users]
 	Admin   admin.Access      // the administrator's credentials
 
-	config Config
-	hosts  [Members]hostPorts
-	isNew  bool
-	admin  *admin.Deployment
+	config    Config
+	hosts     [Members]hostPorts
+	nodes     []nodePorts
+	revision  int // of the reference
+	shardPort int // the proxy's port for the first shard
+	isNew     bool
+	admin     *admin.Deployment
 }
 
 const (
@@ -74,7 +79,7 @@ func isPortTaken(err error) bool {
 // Open prepares the set in c.Dir without starting it. If the directory holds none, Open creates one.
 // Otherwise the set keeps its ports, configuration and data, and c must have the same variations.
 func Open(c Config) (*Set, error) {
-	s := &Set{Name: c.name(), Dir: c.Dir, config: c}
+	s := &Set{Name: c.name(), Dir: c.Dir, config: c, revision: reference.Revision()}
 	_, err := os.Stat(s.path(portsFile))
 	if s.isNew = errors.Is(err, fs.ErrNotExist); !s.isNew {
 		err = s.load()
@@ -103,18 +108,27 @@ func (s *Set) checkNeverStarted() error {
 	return nil
 }
 
+func (s *Set) env() []string { return []string{exits.DirVariable + "=" + s.path("exits")} }
+
+func (s *Set) defineServer(i int) {
+	server := &child.Process{Program: s.config.Binary, Args: []string{"server", serverConf}, Port: s.serverPort(i), Dir: s.path(ServerName(i)), Env: s.env()}
+	if s.config.ServerBinary != "" {
+		server.Program, server.Args = s.config.ServerBinary, []string{serverConf}
+	}
+	s.Servers = append(s.Servers, server)
+}
+
 func (s *Set) defineProcesses() (err error) {
-	c, env := &s.config, []string{exits.DirVariable + "=" + s.path("exits")}
+	c, env := &s.config, s.env()
+	for i := range s.numServers() {
+		s.defineServer(i)
+	}
 	for i, h := range s.hosts {
-		server := &child.Process{Program: c.Binary, Args: []string{"server", serverConf}, Port: h.Server, Dir: s.path(ServerName(i)), Env: env}
-		if c.ServerBinary != "" {
-			server.Program, server.Args = c.ServerBinary, []string{serverConf}
-		}
 		sentinel := &child.Process{Program: c.Binary, Args: []string{"sentinel", sentinelConf}, Port: h.Sentinel, Dir: s.path(SentinelName(i)), Env: slices.Concat(env, c.SentinelEnv)}
 		if c.SentinelBinary != "" {
 			sentinel.Program, sentinel.Args = c.SentinelBinary, []string{sentinelConf, "--sentinel"}
 		}
-		s.Servers, s.Sentinels = append(s.Servers, server), append(s.Sentinels, sentinel)
+		s.Sentinels = append(s.Sentinels, sentinel)
 	}
 	if c.NoLocalProxy {
 		return nil
@@ -129,6 +143,12 @@ func (s *Set) defineProcesses() (err error) {
 		Args: []string{"proxy", "--profile", s.path(proxyProfileFile), "--port", strconv.Itoa(port), "--lend-certificate"},
 		// The user's variables would override the profile, and belong to another deployment.
 		Unset: []string{"VEDETTE_", "REDISCLI_"}}
+	if c.Shards > 0 {
+		if s.shardPort, err = freeRange(c.Ports, MaxShards); err != nil {
+			return err
+		}
+		s.Proxy.Args = append(s.Proxy.Args, "--shard-ports", fmt.Sprintf("%d-%d", s.shardPort, s.shardPort+MaxShards-1))
+	}
 	return os.MkdirAll(s.Proxy.Dir, 0o700)
 }
 
@@ -157,7 +177,7 @@ func (s *Set) Start(ctx context.Context) error {
 	if err := s.startServer(ctx, 0); err != nil {
 		return err
 	}
-	if !s.isNew {
+	if !s.isNew || s.config.Shards > 0 {
 		return s.startOthers(ctx)
 	}
 	// The first full sync would wait for more replicas. Later ones keep the configured delay.
@@ -183,8 +203,13 @@ func (s *Set) Start(ctx context.Context) error {
 // startOthers starts everything but the first data server. The sentinels start once all data servers
 // respond, or they would find the master down.
 func (s *Set) startOthers(ctx context.Context) error {
-	for i := 1; i < Members; i++ {
+	for i := 1; i < len(s.Servers); i++ {
 		if err := s.startServer(ctx, i); err != nil {
+			return err
+		}
+	}
+	if s.config.Shards > 0 {
+		if err := s.bootstrap(ctx); err != nil {
 			return err
 		}
 	}
@@ -211,7 +236,7 @@ func (s *Set) startOthers(ctx context.Context) error {
 // startServer starts data server i and its relay, and waits until it has loaded its data.
 func (s *Set) startServer(ctx context.Context, i int) error {
 	p := s.Servers[i]
-	if port := s.hosts[i].Relay; port != 0 {
+	if port := s.hosts[i%Members].Relay; port != 0 {
 		ln, err := net.Listen("tcp", addr(port))
 		if err != nil {
 			return err
@@ -235,7 +260,7 @@ func (s *Set) startServer(ctx context.Context, i int) error {
 // Password returns the application's password for the data servers, or "" without [reference.Users].
 func (s *Set) Password() string { return s.Secrets[reference.ServerDefault] }
 
-func (s *Set) announcedPort(i int) int { return cmp.Or(s.hosts[i].Relay, s.hosts[i].Server) }
+func (s *Set) announcedPort(i int) int { return cmp.Or(s.hosts[i%Members].Relay, s.serverPort(i)) }
 
 // Addr returns the announced address of data server i, which is its relay's if it has one.
 func (s *Set) Addr(i int) string { return addr(s.announcedPort(i)) }
