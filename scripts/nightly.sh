@@ -28,7 +28,7 @@ env $ONE_BUILD -timeout 1h -run 'TestRandomBackups|TestLong(Backup|Restore)' $E2
 env $ONE_BUILD -timeout 1h -run TestRandomHistories ./backup/internal/job -args -backup.histories 2000
 $MAKE --no-print-directory test-hosts ALL=1
 env $ONE_BUILD -timeout 1h -run TestLongProxyClients ./integration/e2e/proxy -args -long -client-rounds 5
-env $ONE_BUILD -timeout 1h -run TestLongRestartSupervised $E2E -args -long -all-procedures
+env $ONE_BUILD -timeout 1h -run 'TestLongRestartSupervised|TestLongShardsBehind' $E2E -args -long -all-procedures
 env $ONE_BUILD -timeout 1h ./integration/e2e/migrate -args -long -all-procedures
 env $ONE_BUILD -timeout 30m -run TestGrayFailures ./integration/e2e/monitoring -args -gray
 $GO test -timeout 24h ./proxy/internal/session -run RandomPrograms -args -programs $SEEDS
@@ -40,5 +40,5 @@ $GO test -timeout 24h ./sentinel/internal/membership -run Model -args -more-faul
 build_release e3a198b vedette-old
 build_release f198edf vedette-no-tunnels
 $MAKE --no-print-directory chaos FAULTS=2000 OLD=bin/vedette-old
-$MAKE --no-print-directory chaos FAULTS=2000 MODE=witness,cluster,supervised
+$MAKE --no-print-directory chaos FAULTS=2000 MODE=witness,cluster,supervised,shards
 $MAKE --no-print-directory chaos FAULTS=1600 MODE=proxy OLD=bin/vedette-no-tunnels

@@ -72,7 +72,7 @@ type benchCase struct {
 // suites returns all suites in run order.
 func suites() []suite {
 	return []suite{faultsSuite(), recoverySuite(), soakSuite(), referenceSuite(), servingSuite(), coresSuite(), typesSuite(), scriptsSuite(), memorySuite(), typeMemorySuite(), stallsSuite(), largeSuite(), snapshotSuite(), fullSyncSuite(), importSuite(), aofSuite(),
-		backupSuite(), failoverSuite(), noLossSuite(), readsSuite(), proxySuite(), clusterSuite(), shardsSuite(), idleClusterSuite(), migrationSuite(), sentinelsSuite(), tlsSuite(), modulesSuite(), searchSuite(), vectorsSuite()}
+		backupSuite(), failoverSuite(), noLossSuite(), readsSuite(), proxySuite(), clusterSuite(), shardsSuite(), idleClusterSuite(), proxyShardsSuite(), migrationSuite(), sentinelsSuite(), tlsSuite(), modulesSuite(), searchSuite(), vectorsSuite()}
 }
 
 func main() {

@@ -69,8 +69,8 @@ func (c *clusterClient) progress() (acked int, errs []string) {
 	return c.acked, slices.Clone(c.errors)
 }
 
-func scriptedClusterClients() []*clusterClient {
-	const python, dir = "/usr/bin/python3", "testdata/"
+func scriptedClusterClients(dir string) []*clusterClient {
+	const python = "/usr/bin/python3"
 	node := []string{"NODE_PATH=/usr/share/nodejs"}
 	return []*clusterClient{
 		{name: "redis-py", pkg: "python3-redis", probe: []string{python, "-c", "import redis.cluster"}, run: []string{python, dir + "cluster.py"}},
@@ -107,8 +107,12 @@ func startClusterClients(t *testing.T, nodes []string) (clients []*clusterClient
 			return db.Do(ctx, db.B().Set().Key(key).Value(strconv.Itoa(n)).Build()).Error()
 		})
 	})
-	clients = []*clusterClient{goRedis, rueidisWriter}
-	for _, c := range scriptedClusterClients() {
+	return append([]*clusterClient{goRedis, rueidisWriter}, startScripts(ctx, t, &running, scriptedClusterClients("testdata/"), nodes...)...)
+}
+
+// startScripts runs the clients that are installed, and returns them.
+func startScripts(ctx context.Context, t *testing.T, running *sync.WaitGroup, scripted []*clusterClient, args ...string) (clients []*clusterClient) {
+	for _, c := range scripted {
 		probe := exec.Command(c.probe[0], c.probe[1:]...)
 		if probe.Env = append(os.Environ(), c.env...); probe.Run() != nil {
 			t.Run(c.name, func(t *testing.T) { t.Skipf("%s is not installed", c.pkg) })
@@ -116,7 +120,7 @@ func startClusterClients(t *testing.T, nodes []string) (clients []*clusterClient
 		}
 		running.Go(func() {
 			for again := true; again; {
-				cmd := exec.CommandContext(ctx, c.run[0], slices.Concat(c.run[1:], []string{c.name}, nodes)...)
+				cmd := exec.CommandContext(ctx, c.run[0], slices.Concat(c.run[1:], []string{c.name}, args)...)
 				cmd.Env = probe.Env
 				again = c.runScript(ctx, cmd)
 			}

@@ -104,7 +104,11 @@ func (w *cluster) violations(context.Context) []judge.Violation {
 func (w *cluster) status(ctx context.Context) string {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
-	out, _ := w.network.Hub.Run(ctx, "", w.options.binary, "status", "--cluster", w.masters[0].addr())
+	args := []string{"status", "--cluster", w.masters[0].addr()}
+	if w.secured() {
+		args = append([]string{"status"}, w.toolArgs("admin")...)
+	}
+	out, _ := w.network.Hub.Run(ctx, "", w.options.binary, args...)
 	return out
 }
 

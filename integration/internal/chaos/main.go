@@ -86,7 +86,7 @@ func parseFlags() (o options, err error) {
 	flag.Uint64Var(&o.seed, "seed", 0, "run only this seed")
 	flag.Uint64Var(&o.from, "from", 1, "the first seed")
 	flag.IntVar(&o.faults, "faults", 200, "faults to schedule in each mode")
-	flag.IntVar(&o.parallel, "parallel", 0, "number of worlds to run concurrently (default 10; in mode proxy, one for every two CPUs)")
+	flag.IntVar(&o.parallel, "parallel", 0, "number of worlds to run concurrently (default 10; in modes proxy and shards, one for every two CPUs)")
 	flag.IntVar(&o.restores, "restores", 100, "point-in-time restores to check in each mode; 0 runs no backup")
 	flag.BoolVar(&o.keep, "keep", false, "also keep the directories of worlds that pass")
 	flag.BoolVar(&o.sample, "sample", false, "run only one round of two seeds in each mode, and nothing on a host that cannot inject faults")
@@ -186,6 +186,12 @@ func (o options) plans(mode schedule.Mode) (plans []schedule.Plan) {
 			return nil
 		}
 	}
+	switch { // these two modes share one sample
+	case o.sample && mode == schedule.ProxiedShards:
+		return plans[:1]
+	case o.sample && mode == schedule.Supervised:
+		return plans[len(plans)-1:]
+	}
 	return plans
 }
 
@@ -193,7 +199,7 @@ func (o options) plans(mode schedule.Mode) (plans []schedule.Plan) {
 // and its short timeouts cannot hold without it.
 func (o options) worlds(mode schedule.Mode) int {
 	const most = 10
-	if mode == schedule.Proxy {
+	if mode == schedule.Proxy || mode == schedule.ProxiedShards {
 		return cmp.Or(o.parallel, min(max(runtime.NumCPU()/2, 1), most))
 	}
 	return cmp.Or(o.parallel, most)
@@ -206,7 +212,7 @@ func runMode(ctx context.Context, o options, mode schedule.Mode) int {
 		fmt.Printf("%s: -kinds leaves no fault for this mode\n", mode)
 		return 1
 	}
-	fmt.Printf("%s: seeds %d to %d, up to %d concurrently\n", mode, o.from, plans[len(plans)-1].Seed, o.worlds(mode))
+	fmt.Printf("%s: seeds %d to %d, up to %d concurrently\n", mode, plans[0].Seed, plans[len(plans)-1].Seed, o.worlds(mode))
 	total := totals{began: time.Now(), planned: len(plans), violations: map[string]int{}}
 	total.backup.gaps = map[string]int{}
 	slots := make(chan struct{}, o.worlds(mode))

@@ -10,12 +10,14 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
 	"time"
 
 	"github.com/vedette-ha/vedette/integration/internal/chaos/judge"
+	"github.com/vedette-ha/vedette/integration/internal/chaos/sandbox"
 	"github.com/vedette-ha/vedette/integration/internal/chaos/schedule"
 	"github.com/vedette-ha/vedette/internal/platform/child"
 	"github.com/vedette-ha/vedette/internal/reference"
@@ -40,16 +42,20 @@ type proxiedSet struct {
 // deploy adds local proxies like those of the application bundle. Their clients run on the same hosts.
 func (w *proxiedSet) deploy(ctx context.Context) {
 	w.replicaSet.deploy(ctx)
-	for i, s := range w.sentinels()[:schedule.Proxies] {
-		n := &node{name: fmt.Sprint("proxy", i), port: proxyPort, host: s.host, holds: 1, endOutage: func() {}}
-		n.address.Store(child.Host)
-		n.process = child.Process{Program: w.program(n.name), Dir: filepath.Join(w.dir, n.name), Args: append([]string{
-			"proxy", "--port", strconv.Itoa(proxyPort), "--http-port", proxyHTTPPort, "--lend-certificate",
-		}, w.toolArgs(reference.LocalProxyUser)...)}
-		w.check(os.MkdirAll(n.process.Dir, 0o700))
-		w.proxies = append(w.proxies, n)
-		w.release(n)
+	for _, s := range w.sentinels()[:schedule.Proxies] {
+		w.startProxy(s.host)
 	}
+}
+
+func (w *world) startProxy(host *sandbox.Host, args ...string) {
+	n := &node{name: fmt.Sprint("proxy", len(w.proxies)), port: proxyPort, host: host, holds: 1, endOutage: func() {}}
+	n.address.Store(child.Host)
+	n.process = child.Process{Program: w.program(n.name), Dir: filepath.Join(w.dir, n.name), Args: slices.Concat([]string{
+		"proxy", "--port", strconv.Itoa(proxyPort), "--http-port", proxyHTTPPort, "--lend-certificate",
+	}, args, w.toolArgs(reference.LocalProxyUser))}
+	w.check(os.MkdirAll(n.process.Dir, 0o700))
+	w.proxies = append(w.proxies, n)
+	w.release(n)
 }
 
 // runRound injects the faults one after another.

@@ -129,6 +129,9 @@ func runWorld(ctx context.Context, o options, plan schedule.Plan, restores int) 
 	if plan.Mode.Sharded() {
 		w.topology, w.numServers, w.warmUp = &cluster{world: w}, schedule.ClusterServers, clusterWarmUp
 	}
+	if plan.Mode == schedule.ProxiedShards {
+		w.topology = &proxiedCluster{cluster{world: w}}
+	}
 	if plan.Mode == schedule.Proxy {
 		w.topology = &proxiedSet{replicaSet: replicaSet{world: w}, waits: map[*node][]interval{}}
 	}

@@ -44,12 +44,17 @@ func generateCluster(seed uint64, mode Mode, filter Filter) Plan {
 	for i := range ClusterServers {
 		s.servers = append(s.servers, ShardMaster(0)+Target(i))
 	}
-	if mode == Supervised {
+	if mode != Cluster {
 		s.Rand, s.sentinels = rand.New(rand.NewPCG(seed, 2)), []Target{3, 4, 5}
 	}
 	s.weighted = slices.Concat(s.servers[:Shards], s.nodes())
 	p := Plan{Seed: seed, Mode: mode, NoLoss: mode == Supervised && seed%2 == 1, FullCoverage: s.oneIn(3),
 		ShortTimers: seed%2 == 0, DefaultRecovery: true}
+	if mode == ProxiedShards {
+		// Certificates name the addresses, and a server that continues alone has the only copy.
+		p = Plan{Seed: seed, Mode: mode, NoLoss: true}
+		filter.exclude = append(slices.Clone(filter.exclude), string(Move), string(Swap), "server:"+string(Wipe), "server:"+string(Rollback))
+	}
 	if p.Persistence = []Persistence{AOFEverysec, AOFEverysec, RDB, None}[s.IntN(4)]; p.NoLoss {
 		p.Persistence = AOFAlways
 	}

@@ -19,13 +19,17 @@ const (
 	Cluster    Mode = "cluster"    // without sentinels
 	Supervised Mode = "supervised" // a cluster with sentinels; odd seeds are in no-loss mode
 	Proxy      Mode = "proxy"      // the reference deployment, with clients behind local proxies
+	// ProxiedShards is the sharded reference deployment with two servers per shard, and clients behind local proxies.
+	ProxiedShards Mode = "shards"
 )
 
 // Modes lists all modes.
-func Modes() []Mode { return []Mode{Default, NoLoss, Witness, Cluster, Supervised, Proxy} }
+func Modes() []Mode {
+	return []Mode{Default, NoLoss, Witness, Cluster, Supervised, Proxy, ProxiedShards}
+}
 
 // Sharded reports whether m runs a Redis Cluster rather than a replica set.
-func (m Mode) Sharded() bool { return m == Cluster || m == Supervised }
+func (m Mode) Sharded() bool { return m == Cluster || m == Supervised || m == ProxiedShards }
 
 // SetServers returns the servers of a mode that is not sharded.
 func (m Mode) SetServers() []Target {

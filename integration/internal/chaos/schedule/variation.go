@@ -34,7 +34,7 @@ func (p Plan) variations() []variation {
 		{name: "harness", applies: true, without: reference.OwnClientList | reference.PublicSettings,
 			serverLines: []string{"enable-debug-command local", "repl-diskless-sync-delay 0"}},
 		// Certificates name addresses, which the faults of these modes change.
-		{name: "open", applies: p.Mode != Proxy, without: reference.TLS | reference.Users,
+		{name: "open", applies: p.Mode != Proxy && p.Mode != ProxiedShards, without: reference.TLS | reference.Users,
 			serverLines: []string{"protected-mode no"}, sentinelLines: []string{"protected-mode no"}},
 		// Without fast detection, few faults outlast the shipped timers. These give several times as many failovers.
 		{name: "short-timers", applies: p.ShortTimers, sentinelLines: []string{
@@ -43,12 +43,12 @@ func (p Plan) variations() []variation {
 		// A partitioned master then still serves reads, so one that reveals an unconfirmed write can be observed.
 		{name: "lease-reads", applies: p.LeaseReads, sentinelLines: []string{"sentinel no-loss-reads " + MasterName + " lease"}},
 		// What vedette init --witness writes.
-		{name: "witness", applies: p.Mode == Witness, sentinelLines: []string{reference.ConsistencyLine(MasterName)}},
+		{name: "witness", applies: p.Mode == Witness || p.Mode == ProxiedShards, sentinelLines: []string{reference.ConsistencyLine(MasterName)}},
 		// The remaining ones cover deployments that vedette init did not write.
 		{name: "asynchronous", applies: !p.NoLoss, without: reference.NoLoss},
 		{name: "default-recovery", applies: p.DefaultRecovery, without: reference.StartupGate | reference.CrashTimeout | reference.FastDetection},
 		// The nodes must accept CLUSTER REPLICATE before the sentinels supervise them.
-		{name: "cluster", applies: p.Mode.Sharded() && p.NoLoss, without: reference.ServerNoLoss},
+		{name: "cluster", applies: p.Mode.Sharded() && p.NoLoss && p.Mode != ProxiedShards, without: reference.ServerNoLoss},
 		{name: string(None), applies: p.Persistence == None, without: reference.AOF, serverLines: []string{`save ""`}},
 		{name: string(RDB), applies: p.Persistence == RDB, without: reference.AOF, serverLines: []string{"save 3600 1"}},
 		{name: string(AOFEverysec), applies: p.Persistence == AOFEverysec, serverLines: []string{"appendfsync everysec"}},
@@ -58,7 +58,7 @@ func (p Plan) variations() []variation {
 // Deployment returns the plan's deployment without its secrets, and the names of the variations by which
 // it differs from the reference.
 func (p Plan) Deployment() (d reference.Deployment, variations []string) {
-	d = reference.Deployment{Master: MasterName, Quorum: Sentinels/2 + 1}
+	d = reference.Deployment{Master: MasterName, Quorum: Sentinels/2 + 1, Sharded: p.Mode == ProxiedShards}
 	for _, v := range p.variations() {
 		if v.applies {
 			variations = append(variations, v.name)

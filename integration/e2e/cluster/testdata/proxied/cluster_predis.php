@@ -1,0 +1,10 @@
+<?php
+// Counts with default options and no error handling, and prints the number of each increment.
+// usage: cluster_predis.php CLIENT ADDRESS PASSWORD
+[, $name, $addr, $password] = $argv;
+require 'Predis/autoload.php';
+$cluster = new Predis\Client(["tcp://$addr"], ['cluster' => 'redis', 'parameters' => ['password' => $password]]);
+for ($n = 0;; $n++, usleep(10000)) {
+    $count = $cluster->incr("$name:" . $n % 16);
+    echo $count === ($n >> 4) + 1 ? $n + 1 : "increment $n returned $count", "\n";
+}
