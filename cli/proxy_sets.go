@@ -163,9 +163,10 @@ func serveProxySets(c *cli.Context, service *daemon.Service) error {
 
 func (s *proxySets) all() []*runningSet { return *cmp.Or(s.running.Load(), new([]*runningSet)) }
 
-func (s *proxySets) find(name string) *runningSet {
+// find returns the running set of a line, or nil. Another master name in its profile does not make it a new one.
+func (s *proxySets) find(line setLine) *runningSet {
 	for _, set := range s.all() {
-		if set.options.Master == name {
+		if set.options.Master == line.options.Master || slices.Equal(set.args, line.args) {
 			return set
 		}
 	}
@@ -195,7 +196,7 @@ func (s *proxySets) reload(ctx context.Context) error {
 	var next []*runningSet
 	for _, line := range lines {
 		name := line.options.Master
-		if set := s.find(name); set != nil {
+		if set := s.find(line); set != nil {
 			if next = append(next, set); !slices.Equal(set.args, line.args) {
 				err = errors.Join(err, fmt.Errorf("changing the options of %s needs a restart of the proxy", name))
 			}
@@ -224,7 +225,7 @@ func (s *proxySets) checkStart(ctx context.Context) error {
 	lines, err := readSetLines(s.c)
 	for _, line := range lines {
 		check := proxyStartChecker(line.settings)
-		if set := s.find(line.options.Master); set != nil && slices.Equal(set.args, line.args) {
+		if set := s.find(line); set != nil && slices.Equal(set.args, line.args) {
 			check = set.checkStart
 		}
 		if err := check(ctx); err != nil {

@@ -196,7 +196,7 @@ func (c *cluster) observe(d *router) (upstream int) {
 			x.router.requestPoll()
 		}
 	}
-	return c.shards.upstream(d.shard.number, d.shard.upstream)
+	return c.shards.upstream(time.Now(), d.shard.number, d.shard.upstream)
 }
 
 func (c *cluster) present() {

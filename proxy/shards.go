@@ -20,6 +20,10 @@ import (
 // the cluster was rebuilt.
 const mapResetDelay = 5 * time.Second
 
+// borrowPatience is how long a borrowed shard may fail before another is chosen. It outlasts a failover, which
+// resolves the requests in flight.
+const borrowPatience = 3 * time.Second
+
 // shardReport is what a router knows about the shard that it follows.
 type shardReport struct {
 	slots    *slot.Map // the newest of a trusted sentinel; nil if none responds
@@ -34,16 +38,17 @@ func (t *topology) shardReport() (s shardReport) {
 		}
 	}
 	members, known := t.tracker.Count()
+	blocked := len(slices.DeleteFunc(t.current(), func(r report) bool { return r.noLoss != "blocked" }))
 	s.majority = 2*members > known
-	s.failing = !t.masterSilentSince().IsZero() || slices.ContainsFunc(t.current(), func(r report) bool { return r.noLoss == "blocked" })
+	s.failing = !t.masterSilentSince().IsZero() || 2*blocked > known
 	return s
 }
 
 // shardTracker chooses the slot map, and the shard that each port uses. It does no I/O.
 type shardTracker struct {
 	current        *slot.Map
-	contradictedAt time.Time // since when only older maps have been reported, or zero
-	failing        map[int]bool
+	contradictedAt time.Time         // since when only older maps have been reported, or zero
+	failingSince   map[int]time.Time // by shard
 }
 
 func (t *shardTracker) all() []slot.Shard {
@@ -58,10 +63,15 @@ func (t *shardTracker) observe(now time.Time, number int, r shardReport) (change
 	if r.slots == nil {
 		return false
 	}
-	if t.failing == nil {
-		t.failing = map[int]bool{}
+	if t.failingSince == nil {
+		t.failingSince = map[int]time.Time{}
 	}
-	switch t.failing[number] = r.failing; {
+	if !r.failing {
+		delete(t.failingSince, number)
+	} else if t.failingSince[number].IsZero() {
+		t.failingSince[number] = now
+	}
+	switch {
 	case r.slots.NewerThan(t.current):
 	case r.slots.Equal(t.current) || !r.majority:
 		t.contradictedAt = time.Time{}
@@ -78,7 +88,7 @@ func (t *shardTracker) observe(now time.Time, number int, r shardReport) (change
 
 // upstream returns the shard for the port with that number, which now uses the shard using. An emptied shard keeps
 // its own port for as long as it exists, because it has the receipts.
-func (t *shardTracker) upstream(number, using int) int {
+func (t *shardTracker) upstream(now time.Time, number, using int) int {
 	if len(t.all()) == 0 {
 		return using
 	}
@@ -86,7 +96,8 @@ func (t *shardTracker) upstream(number, using int) int {
 		return number
 	}
 	rank := func(s slot.Shard) int {
-		return 4*bit.Of(!t.failing[s.Number]) + 2*bit.Of(len(s.Slots) > 0) + bit.Of(s.Number == using)
+		since, failing := t.failingSince[s.Number]
+		return 4*bit.Of(!failing || now.Sub(since) < borrowPatience) + 2*bit.Of(len(s.Slots) > 0) + bit.Of(s.Number == using)
 	}
 	return slices.MaxFunc(t.all(), func(a, b slot.Shard) int { return rank(a) - rank(b) }).Number
 }

@@ -20,7 +20,8 @@ func TestShardTracker(t *testing.T) {
 		{"removed", "6 1=0 2=1-2", false, false, [4]int{1, 1, 2, 1}},
 		{"a stale sentinel", "6 1=0 2=1-2 3=", true, false, [4]int{1, 1, 2, 1}},
 		{"still only that", "6 1=0 2=1-2 3=", true, false, [4]int{1, 1, 2, 1}},
-		{"the borrowed shard fails", "6 1=0 2=1-2", false, true, [4]int{2, 1, 2, 2}},
+		{"the borrowed shard fails", "6 1=0 2=1-2", false, true, [4]int{1, 1, 2, 1}},
+		{"and is not replaced", "6 1=0 2=1-2", false, true, [4]int{2, 1, 2, 2}},
 		{"added again", "7 1=0 2=1-2 3=", false, false, [4]int{2, 1, 2, 3}},
 		{"rebuilt", "1 1=0-2", false, false, [4]int{2, 1, 2, 3}},
 		{"still rebuilt", "1 1=0-2", false, false, [4]int{1, 1, 1, 1}},
@@ -32,7 +33,7 @@ func TestShardTracker(t *testing.T) {
 		now = now.Add(mapResetDelay)
 		tracker.observe(now, 1, shardReport{m, !step.minority, step.failing})
 		for number, using := range ports {
-			ports[number] = tracker.upstream(number, using)
+			ports[number] = tracker.upstream(now, number, using)
 		}
 		if ports != step.want {
 			t.Fatalf("%s: the ports use %v, want %v", step.name, ports, step.want)

@@ -42,7 +42,7 @@ func startClusterNode(t *testing.T) *node {
 
 func TestRepliesAreRewrittenByCommand(t *testing.T) {
 	n := startClusterNode(t)
-	realID := n.do("CLUSTER MYID")
+	realID := strings.Trim(n.do("CLUSTER MYID"), `"`)
 	for _, protocol := range []string{"2", "3"} {
 		d := drive(t, n, Config{})
 		onShard(t, d.Session)
@@ -62,7 +62,7 @@ func TestRepliesAreRewrittenByCommand(t *testing.T) {
 		d.shared.Shard.Number = 3 // removed
 		d.moveTo(n)
 		d.want("PING; INCR b; GET a; CLUSTER NODES", "PONG; MOVED 3300 proxy:6401; MOVED 15495 proxy:6402; proxy:6403@0 myself")
-		n.want("GET b", "1")
+		n.want("GET b", `"1"`)
 	}
 }
 
