@@ -28,7 +28,7 @@ func TestClusterPage(t *testing.T) {
 	redis := strings.NewReplacer("./vedette server", "redis-server")
 	for name, script := range map[string]string{
 		"alone": alone + "redis-cli -c -p 7000 get greeting",
-		"grow":  three + grow + "./vedette status --cluster 127.0.0.1:7008 | grep -c master >result\nredis-cli -c -p 7007 get greeting",
+		"grow":  three + grow + "until ./vedette status --cluster 127.0.0.1:7008 >status; do sleep 1; done\ngrep -c '^[0-9].* master ' status >result\nredis-cli -c -p 7007 get greeting",
 		"move":  three + move + "redis-cli -c -p 7003 get greeting",
 		"come":  redis.Replace(three) + replace + "redis-cli -c -p 7011 get greeting",
 		"leave": three + redis.Replace(replace) + "redis-cli -c -p 7011 get greeting",
