@@ -15,6 +15,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"path/filepath"
@@ -52,8 +53,9 @@ type Result struct {
 
 // Store is a backup location.
 type Store struct {
-	archive *archive.Archive
-	rdbFile string // set by [OpenFile]; archive then has no objects
+	archive  *archive.Archive
+	rdbFile  string // set by [OpenFile]; archive then has no objects
+	identity string // the first of [Options.Identities]
 }
 
 // Open returns the store at location, which is a directory or s3://bucket/prefix. It creates nothing and
@@ -72,7 +74,7 @@ func Open(location string, o Options) (*Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Store{archive: &archive.Archive{Store: store, Keys: keys, WorkDir: o.WorkDir, Progress: o.Progress}}, nil
+	return &Store{archive: &archive.Archive{Store: store, Keys: keys, WorkDir: o.WorkDir, Progress: o.Progress}, identity: cmp.Or(o.Identities...)}, nil
 }
 
 // OpenFile returns a store that consists of one RDB file. It supports only restores.
@@ -98,6 +100,7 @@ func (s *Store) List(ctx context.Context) (Result, error) {
 		return Result{}, err
 	}
 	l := report.NewListing(s.String(), index)
+	l.Identity = s.identity
 	if l.Configs, err = s.archive.ConfigTimes(ctx); err != nil {
 		return Result{}, err
 	}

@@ -5,14 +5,18 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 	"time"
 
 	"github.com/urfave/cli/v2"
+	"golang.org/x/sys/unix"
 
 	"github.com/vedette-ha/vedette/backup"
 	"github.com/vedette-ha/vedette/cli/internal/daemon"
+	"github.com/vedette-ha/vedette/cli/internal/deployfile"
 	"github.com/vedette-ha/vedette/internal/exits"
+	"github.com/vedette-ha/vedette/internal/reference/bundle"
 )
 
 func backupCommand(std Streams) *cli.Command {
@@ -188,9 +192,15 @@ func backupListCommand(std Streams) *cli.Command {
 		Usage:     "show the backups, the restorable times, and each FLUSHALL or FLUSHDB",
 		UsageText: "vedette backup list LOCATION [option ...]",
 		Description: `Reads the descriptions and sizes of the objects, and those that backup run has found damaged. It
-needs no key or running server. All times are in UTC, and can be passed to vedette restore --at.`,
-		Flags: []cli.Flag{jsonFlag()},
-	}, std, openExistingStore, func(c *cli.Context, s *backup.Store, progress *progressLine) error {
+needs no key or running server. All times are in UTC, and can be passed to vedette restore --at.
+The restore commands that it shows use --identity, by default the key in ./vedette-deploy.`,
+		Flags: []cli.Flag{identityFlag(), jsonFlag()},
+	}, std, func(c *cli.Context, location string, progress *progressLine) (*backup.Store, error) {
+		if key := filepath.Join(deployfile.DefaultDirectory, bundle.IdentityFile); !c.IsSet("identity") && unix.Access(key, unix.R_OK) == nil {
+			_ = c.Set("identity", key) // the flag exists
+		}
+		return openExistingStore(c, location, progress)
+	}, func(c *cli.Context, s *backup.Store, progress *progressLine) error {
 		result, err := s.List(c.Context)
 		if progress.clear(); err != nil {
 			return err

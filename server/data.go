@@ -45,7 +45,7 @@ func (s *Server) cmdFlushDB(ctx *command.Ctx) error {
 	ctx.AddDirty(s.space.Flush(ctx.DBIndex, async))
 	s.tracker.InvalidateAll()
 	s.keyWaits.SignalAll(ctx.DBIndex)
-	ctx.Effect(ctx.Args...) // even if empty: replicas may still have keys that expired here
+	propagateFlush(ctx) // even if empty: replicas may still have keys that expired here
 	ctx.Out.Status("OK")
 	return nil
 }
@@ -58,7 +58,7 @@ func (s *Server) cmdFlushAll(ctx *command.Ctx) error {
 	}
 	s.logFlush(ctx, s.keyCount())
 	s.deleteAll(async)
-	ctx.Effect(ctx.Args...)
+	propagateFlush(ctx)
 	s.missing.Accepted()
 	if !s.loads.Active() {
 		s.snap.SaveFlushed()
@@ -206,4 +206,12 @@ func (s *Server) keyCount() (keys int) {
 		keys += s.space.DB(i).Len()
 	}
 	return keys
+}
+
+// propagateFlush precedes a renamed flush with a PING that has its usual name, by which backups recognize it.
+func propagateFlush(ctx *command.Ctx) {
+	if !resp.Is(ctx.Args[0], ctx.Cmd.Name) {
+		ctx.Effect([]byte("PING"), []byte(ctx.Cmd.Name))
+	}
+	ctx.Effect(ctx.Args...)
 }

@@ -63,6 +63,8 @@ type Listing struct {
 	Thinned []string `json:"kept_without_stream,omitempty"`
 	// Configs lists when the users and settings were stored.
 	Configs []time.Time `json:"configs,omitempty"`
+	// Identity is the file with the private key, if it is known.
+	Identity string `json:"-"`
 }
 
 // NewListing summarizes an index.
@@ -120,7 +122,7 @@ func (l Listing) Text(now time.Time) []string {
 	var abandoned []string
 	for _, b := range l.Abandoned {
 		abandoned = append(abandoned, fmt.Sprintf("%s of replication ID %.8s after offset %d\tto recover: %s --match PATTERN",
-			human.Size(b.Bytes), b.ReplID, b.Fork, restoreAt(l.Location, b.Until)))
+			human.Size(b.Bytes), b.ReplID, b.Fork, l.restoreAt(b.Until)))
 	}
 	var configs []string
 	if n := len(l.Configs); n > 0 {
@@ -131,7 +133,7 @@ func (l Listing) Text(now time.Time) []string {
 		table("Restorable to any time", l.rangeRows(now)),
 		table("Abandoned branches: writes that a failover or restart discarded", abandoned),
 		table("Flushes", l.flushRows()),
-		table("DATA LOSS", lossRows(l.Loss, l.Location)),
+		table("DATA LOSS", l.lossRows()),
 		table("Damaged", damageRows(l.Damaged)),
 		table("No longer restorable", lostRows(l.Lost)))
 }
@@ -182,10 +184,10 @@ func (l Listing) flushRows() (rows []string) {
 		command, advice := resp.Printable(f.Command), "nothing before it is restorable"
 		switch {
 		case !f.Before.IsZero():
-			advice = "to undo: " + restoreAt(l.Location, f.Before)
+			advice = "to undo: " + l.restoreAt(f.Before)
 		case !f.LastRestorable.IsZero():
 			advice = fmt.Sprintf("IN A GAP: the nearest data is %s older, and lacks any writes or restores in between: %s",
-				human.Duration(f.Time.Sub(f.LastRestorable)), restoreAt(l.Location, f.LastRestorable))
+				human.Duration(f.Time.Sub(f.LastRestorable)), l.restoreAt(f.LastRestorable))
 		}
 		switch {
 		case f.Shards > 0:
@@ -200,18 +202,25 @@ func (l Listing) flushRows() (rows []string) {
 	return rows
 }
 
-func restoreAt(location string, t time.Time) string {
-	return "vedette restore " + shellquote.Quote(location) + " --at " + catalog.FormatTime(t)
+func (l Listing) restoreAt(t time.Time) string {
+	command := "vedette restore " + shellquote.Quote(l.Location) + " --at " + catalog.FormatTime(t)
+	switch {
+	case !slices.ContainsFunc(l.Backups, func(b *catalog.Backup) bool { return b.Encrypted }):
+		return command
+	case l.Identity == "":
+		return "add --identity with the private key (secrets/backup.key of the deployment directory) to " + command
+	}
+	return command + " --identity " + shellquote.Quote(l.Identity)
 }
 
-func lossRows(l *catalog.Loss, location string) []string {
-	if l == nil {
+func (l Listing) lossRows() []string {
+	if l.Loss == nil {
 		return nil
 	}
 	return []string{
-		"The deployment " + l.Counts() + ". The earlier data is not pruned until you decide.",
-		"To bring it back: " + restoreAt(location, l.Before),
-		"To accept the loss: vedette backup create " + shellquote.Quote(location) + " --new-source",
+		"The deployment " + l.Loss.Counts() + ". The earlier data is not pruned until you decide.",
+		"To bring it back: " + l.restoreAt(l.Loss.Before),
+		"To accept the loss: vedette backup create " + shellquote.Quote(l.Location) + " --new-source",
 	}
 }
 
@@ -278,6 +287,6 @@ func Pruned(p *archive.Pruned, location string, dryRun bool) []string {
 			kept[i] += "\twithout its stream"
 		}
 	}
-	return slices.Concat([]string{head}, table(verb, p.Backups), table("Kept", kept), table("DATA LOSS", lossRows(p.Loss, location)),
+	return slices.Concat([]string{head}, table(verb, p.Backups), table("Kept", kept), table("DATA LOSS", Listing{Location: location, Loss: p.Loss}.lossRows()),
 		table("Damaged or unreadable, and not counted as kept", damageRows(p.Damaged)))
 }

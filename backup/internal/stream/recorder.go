@@ -140,6 +140,9 @@ func (r *Recorder) command(args [][]byte) {
 	if name, err := r.Checker.check(k, args); err != nil && r.open.refused == "" {
 		r.open.refused = name
 	}
+	if len(args) == 2 && resp.Is(args[0], "PING") && kindOf(args[1:]) == flush { // the master announces a renamed one
+		k, args = flush, args[1:]
+	}
 	switch k {
 	case write:
 		r.open.writes = true

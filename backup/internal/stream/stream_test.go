@@ -145,3 +145,13 @@ func FuzzRecords(f *testing.F) {
 		}
 	})
 }
+
+func TestRenamedFlushIsListed(t *testing.T) {
+	r := NewRecorder(0, time.Time{})
+	if err := r.Add(encode("PING other", "SELECT 2", "MULTI", "PING FLUSHDB", "wipe", "EXEC"), epoch); err != nil {
+		t.Fatal(err)
+	}
+	if s, _ := r.Cut(nil); len(s.Flushes) != 1 || s.Flushes[0].Command != "FLUSHDB" || s.Flushes[0].DB != 2 {
+		t.Errorf("flushes: %v", s.Flushes)
+	}
+}
