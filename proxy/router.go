@@ -9,6 +9,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/rs/zerolog"
+
 	"github.com/vedette-ha/vedette/internal/proxymsg"
 	"github.com/vedette-ha/vedette/proxy/internal/relay"
 )
@@ -157,7 +159,11 @@ func (d *router) observe(addr string, r report) {
 			}
 			fallthrough
 		default:
-			log.Warn().Str("sentinel", addr).Str("cause", problems[addr]).Msg("The proxy cannot use a sentinel")
+			level := zerolog.WarnLevel
+			if d.problems[addr] != "" { // the errors of a lost host alternate, and it may have been replaced
+				level = zerolog.InfoLevel
+			}
+			log.WithLevel(level).Str("sentinel", addr).Str("cause", problems[addr]).Msg("The proxy cannot use a sentinel")
 		}
 	}
 	d.problems = problems
