@@ -195,7 +195,7 @@ func completeFindings(findings []diagnosis.Finding, complete func(string) string
 	for i := range findings {
 		f := &findings[i]
 		f.Text, f.Advice, f.Commands = complete(f.Text), complete(f.Advice), completeAll(f.Commands, complete)
-		f.Remedy, f.Command = complete(f.Remedy), complete(f.Command)
+		f.Remedy, f.Command = complete(f.Remedy), withoutSSHToSelf(complete(f.Command))
 	}
 }
 

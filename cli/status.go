@@ -1,10 +1,12 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"io"
 	"os"
+	"strings"
 	"time"
 
 	"github.com/urfave/cli/v2"
@@ -13,6 +15,8 @@ import (
 	"github.com/vedette-ha/vedette/cli/internal/console"
 	"github.com/vedette-ha/vedette/cli/internal/top"
 	"github.com/vedette-ha/vedette/internal/admin"
+	"github.com/vedette-ha/vedette/internal/exits"
+	"github.com/vedette-ha/vedette/internal/reference"
 	"github.com/vedette-ha/vedette/internal/text/screen"
 )
 
@@ -30,7 +34,7 @@ func statusCommand(std Streams) *cli.Command {
 			&cli.DurationFlag{Name: "every", Value: 2 * time.Second, Usage: "with --watch, `TIME` between updates"},
 		),
 		Action: func(c *cli.Context) error {
-			if err := optionsOnly(c); err != nil {
+			if err := cmp.Or(optionsOnly(c), useProxyProfile(c)); err != nil {
 				return err
 			}
 			a, err := parseAccess(c, c.StringSlice("cluster")...)
@@ -46,7 +50,12 @@ func statusCommand(std Streams) *cli.Command {
 				return clusterStatus(c, std, d, nodes)
 			}
 			show := statusPrinter(c)
-			switch {
+			switch asProxy := func(ctx context.Context) *admin.Snapshot { return inspectAsProxy(ctx, d) }; {
+			case a.Sentinel.Username == reference.LocalProxyUser && c.Bool("watch"):
+				return watchStatus(c.Context, asProxy, std, c.Duration("every"), show)
+			case a.Sentinel.Username == reference.LocalProxyUser:
+				p := asProxy(c.Context)
+				return healthExit(show(std.Out, p, screenStyle(std.Out)), p.Health)
 			case !c.Bool("watch"):
 				p := admin.AfterElection(c.Context, d.Inspect, (*admin.Snapshot).Electing)
 				// No sentinel reported a master. The address may belong to a Redis Cluster node
@@ -61,13 +70,14 @@ func statusCommand(std Streams) *cli.Command {
 				last, err := top.Run(c.Context, d, topOptions(c, std))
 				return healthExit(err, last)
 			}
-			return watchStatus(c.Context, d, std, c.Duration("every"), show)
+			return watchStatus(c.Context, d.Inspect, std, c.Duration("every"), show)
 		},
 	}
 }
 
 const statusDescription = `Shows the masters, replicas and sentinels, with any problems first. Specify one sentinel;
-the rest are discovered. Redis Sentinel is also supported.
+the rest are discovered. Redis Sentinel is also supported. On an application host, run it with
+sudo: it shows the health and the findings.
 
 For a Redis Cluster, specify any node with --cluster to see its shards and slots. If sentinels
 supervise the cluster, --sentinel shows their view of each shard, and --master accepts the
@@ -130,13 +140,13 @@ func writeJSON(out io.Writer, v any) error {
 
 // watchStatus prints a snapshot at each interval, for non-interactive output. The last snapshot
 // determines the exit status.
-func watchStatus(ctx context.Context, d *admin.Deployment, std Streams, every time.Duration,
+func watchStatus(ctx context.Context, inspect func(context.Context) *admin.Snapshot, std Streams, every time.Duration,
 	show func(io.Writer, *admin.Snapshot, console.Style) error) error {
 	tick := time.NewTicker(every)
 	defer tick.Stop()
 	last := admin.Healthy
 	for {
-		p := d.Inspect(ctx)
+		p := inspect(ctx)
 		if ctx.Err() != nil { // interrupted, so p is incomplete
 			return statusError(int(last))
 		}
@@ -164,4 +174,16 @@ func screenStyle(out io.Writer) (s console.Style) {
 	}
 	s.Color = os.Getenv("NO_COLOR") == "" && os.Getenv("TERM") != "dumb"
 	return s
+}
+
+// withoutSSHToSelf returns the remote part of "ssh HOST COMMAND" if HOST is this machine, which may have no key for itself.
+func withoutSSHToSelf(command string) string {
+	rest, isSSH := strings.CutPrefix(command, "ssh ")
+	name, remote, _ := strings.Cut(rest, " '")
+	ctx, cancel := context.WithTimeout(context.Background(), 200*time.Millisecond)
+	defer cancel()
+	if own, _ := os.Hostname(); !isSSH || remote == "" || name != own && len(exits.LocalIPs(ctx, name)) == 0 {
+		return command
+	}
+	return strings.ReplaceAll(strings.TrimSuffix(remote, "'"), `'\''`, "'")
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"net"
+	"os"
 	"slices"
 	"strings"
 	"time"
@@ -37,6 +38,7 @@ func (l *sentinelLink) heartbeat() []any {
 		if process := signals.Of(&o.processLog); process != signals.Of(&o.Log) {
 			h.Signals = append(h.Signals, process.Notable()...)
 		}
+		h.Hostname, _ = os.Hostname() // without one, the sentinels go by its address
 	}
 	if o.BundleSerial != nil {
 		h.BundleSerial = o.BundleSerial()

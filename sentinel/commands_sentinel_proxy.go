@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/failover"
+	"github.com/vedette-ha/vedette/internal/diagnosis"
 	"github.com/vedette-ha/vedette/internal/proxymsg"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/internal/text/bit"
@@ -32,6 +33,9 @@ func (lp *loop) newProxyRegistry() *proxyreg.Registry {
 
 // SENTINEL PROXY name json
 func sentinelProxy(ctx context.Context, c *session, args [][]byte) error {
+	if resp.Is(args[3], "findings") {
+		return replyPublicFindings(ctx, c)
+	}
 	h, err := proxyreg.ParseHeartbeat(args[3])
 	if err != nil {
 		return err
@@ -157,4 +161,24 @@ func (s *Sentinel) dialPlain(ctx context.Context, network, addr string) (net.Con
 		return s.dialNode(ctx, network, addr)
 	}
 	return s.resolver.Dial(ctx, (&net.Dialer{}).DialContext, network, addr)
+}
+
+// replyPublicFindings serves vedette status on an application host. It shows what the dashboard shows without a login.
+func replyPublicFindings(ctx context.Context, c *session) error {
+	var found []diagnosis.Finding
+	w := c.s.ownFacts()
+	if err := c.s.do(ctx, func(lp *loop) {
+		for _, name := range lp.m.Names() {
+			if f := lp.publicFacts(w, name); f != nil {
+				found = append(found, diagnosis.Diagnose(f)...)
+			}
+		}
+	}); err != nil {
+		return err
+	}
+	text, err := json.Marshal(diagnosis.Fold(diagnosis.Merge(found)))
+	if err == nil {
+		c.w.Bulk(text)
+	}
+	return err
 }

@@ -2,6 +2,7 @@ package sentinel
 
 import (
 	"cmp"
+	"os"
 	"strings"
 	"time"
 
@@ -39,8 +40,9 @@ func (lp *loop) facts(w ownFacts, name string) *topology.Set {
 	if f == nil {
 		return nil
 	}
+	f.Config, f.NoSystemd = lp.configReport(name), os.Getenv("NOTIFY_SOCKET") == ""
+	f.AbsentProxies = lp.proxies.Absent(name, f.Config.Roster)
 	f.Proxies, f.Backups = lp.proxies.List(name), lp.backupsOf(name)
-	f.Config = lp.configReport(name)
 	f.Via, f.NotLed = w.self.Addr, lp.clusterErrors[name]
 	for i := range f.Sentinels {
 		s := &f.Sentinels[i]
@@ -65,7 +67,7 @@ func (lp *loop) facts(w ownFacts, name string) *topology.Set {
 	}
 	lp.addServiceFacts(f, w, nodes)
 	lp.addReports(f, w)
-	f.Path, f.History = topology.Path{GoneProxies: lp.proxies.Gone(name), PortFaults: lp.proxies.PortFaults(name)}, lp.historyFacts(f)
+	f.GoneProxies, f.PortFaults, f.History = lp.proxies.Gone(name), lp.proxies.PortFaults(name), lp.historyFacts(f)
 	return f
 }
 

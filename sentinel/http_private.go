@@ -2,6 +2,7 @@ package sentinel
 
 import (
 	"context"
+	"time"
 
 	"github.com/vedette-ha/vedette/failover"
 	"github.com/vedette-ha/vedette/internal/desired"
@@ -38,4 +39,13 @@ func (o *dashboardSource) Inventory(ctx context.Context, name string) (desired.I
 		return desired.Inventory{}, dashboard.ErrNoMaster{Name: name}
 	}
 	return o.s.reconciler.Inventory(ctx, sets[0])
+}
+
+// PrivateTimeline is like Timeline, but names users and authors.
+func (o *dashboardSource) PrivateTimeline(ctx context.Context, name string) ([]topology.Change, error) {
+	var changes []topology.Change
+	if err := o.withSet(ctx, name, func(lp *loop, _ *failover.Master) { changes = lp.histories.Of(name).Timeline().Recent(time.Time{}) }); err != nil {
+		return nil, err
+	}
+	return changes, nil
 }

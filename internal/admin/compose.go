@@ -186,21 +186,10 @@ func queryResults(views []*sentinelView) (list []topology.Sentinel) {
 	return list
 }
 
-// addFindings adds findings to p.Warnings. Findings about sentinels recur for every master, and those
-// about a cluster's backups for every shard. Both are deduplicated.
 func (p *Snapshot) addFindings(found []diagnosis.Finding) {
-	for _, f := range found {
-		if !slices.ContainsFunc(p.Warnings, func(w Warning) bool {
-			if f.Is(diagnosis.KindBackupStale) {
-				return w.Kind == f.Kind && w.Master == f.Master
-			}
-			return f.Master == "" && w.Kind == f.Kind && w.About == f.About && w.Cause == f.Cause
-		}) {
-			p.Warnings = append(p.Warnings, f)
-		}
-		p.Health = max(p.Health, f.Health)
+	if p.Warnings = diagnosis.Merge(append(p.Warnings, found...)); len(p.Warnings) > 0 {
+		p.Health = p.Warnings[0].Health
 	}
-	p.Warnings = diagnosis.Merge(p.Warnings)
 }
 
 // byAddr compares host:port addresses, with ports in numeric order.

@@ -142,7 +142,7 @@ func mergeSentinelView(list []topology.Sentinel, a *sentinelView, m *Master, sou
 		s.Addr = a.addr
 	}
 	s.State, s.Waits, s.Tilt = a.info["raft_state"], a.info["raft_waits"], a.info["sentinel_tilt"] == "1"
-	s.Joining = a.joining()
+	s.Joining, s.Version = a.joining(), a.process.Version
 	excess, _ := a.raft.Lookup("excess-permissions")
 	s.Excess = topology.DecodeExcess(excess.Text())
 	if s.Store = a.info["raft_store"]; s.Store == "ok" {

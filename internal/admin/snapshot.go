@@ -21,7 +21,19 @@ type Snapshot struct {
 	// Monitored lists the names of the monitored masters. It is set only if Masters is empty.
 	Monitored []string `json:"-"`
 
+	// Folded is set if a sentinel has arranged the Warnings, and nothing else is known.
+	Folded []diagnosis.Card `json:"-"`
+
 	electing bool
+}
+
+// Cards returns the warnings for display, divided into alarms and hints.
+func (p *Snapshot) Cards() (alarms, hints []diagnosis.Card) {
+	cards := p.Folded
+	if cards == nil {
+		cards = diagnosis.Fold(p.Warnings)
+	}
+	return diagnosis.SplitAlarms(cards)
 }
 
 // Master returns the master of that name, or nil.

@@ -22,7 +22,8 @@ const (
 	Ignore      Op = "ignore"       // stop managing Items, and allow them to differ
 	// Adopt manages Items as the master has them, and ignores Ignored. It skips those that are already
 	// managed or ignored.
-	Adopt Op = "adopt"
+	Adopt     Op = "adopt"
+	SetRoster Op = "set-roster"
 
 	// The steps of a password rotation of User; see [Rotation].
 	AddPassword     Op = "add-password"
@@ -41,6 +42,7 @@ type Change struct {
 	Items    []Item            `json:"items,omitempty"`
 	Ignored  []Item            `json:"ignored,omitempty"`
 	Password []byte            `json:"password,omitempty"`
+	Roster   Roster            `json:"roster,omitzero"`
 	// Operator says who asks, as the tool knows it. It is shown, but not verified.
 	Operator string `json:"operator,omitempty"`
 	// Force accepts a setting that evicts data or blocks clients, or replaces a rotation in progress.
@@ -82,6 +84,9 @@ func (s *State) apply(c Change, d Deployment) error {
 		return s.applySettings(c, d)
 	case Unset, Ignore:
 		return s.applyRelease(c)
+	case SetRoster:
+		s.Roster = c.Roster
+		return c.Roster.check()
 	case Adopt:
 		return s.adopt(c, d)
 	}

@@ -27,6 +27,7 @@ type Report struct {
 	Ignored  []Item     `json:"ignored,omitempty"`
 	Rotating string     `json:"rotating,omitempty"` // the user whose password is being rotated
 	Progress []Progress `json:"progress,omitempty"`
+	Roster   Roster     `json:"roster,omitzero"`
 }
 
 // CompareAll compares each replica with the master, which is first in servers. The Report has only
@@ -49,7 +50,7 @@ func (r Report) WithState(s *State) Report {
 	if s == nil {
 		return r
 	}
-	if r.Managed, r.Ignored = s.Items(), s.Ignored; s.Rotation != nil {
+	if r.Managed, r.Ignored, r.Roster = s.Items(), s.Ignored, s.Roster; s.Rotation != nil {
 		r.Rotating = s.Rotation.Name()
 	}
 	return r
@@ -76,6 +77,7 @@ type Summary struct {
 	// MasterOptions holds the options of SENTINEL SET for a replica set, except the credentials. Older
 	// sentinels omit it.
 	MasterOptions map[string]Option `json:"master_options,omitempty"`
+	Roster        *Roster           `json:"roster,omitempty"` // older sentinels omit it
 }
 
 // Option is the current value of a directive, and the value that it has if nothing sets it.
@@ -86,11 +88,11 @@ type Option struct {
 
 // Summarize describes s, which may be nil. The caller adds OldLogin, Progress and MasterOptions.
 func (s *State) Summarize(name string) Summary {
-	sum := Summary{Name: name, Settings: map[string]string{}, Users: []string{}, Deleted: []string{}, Ignored: []Item{}, Progress: []Progress{}}
+	sum := Summary{Name: name, Settings: map[string]string{}, Users: []string{}, Deleted: []string{}, Ignored: []Item{}, Progress: []Progress{}, Roster: &Roster{}}
 	if s == nil {
 		return sum
 	}
-	sum.Revision, sum.Ignored = s.Revision, append(sum.Ignored, s.Ignored...)
+	*sum.Roster, sum.Revision, sum.Ignored = s.Roster, s.Revision, append(sum.Ignored, s.Ignored...)
 	sum.Rotating = Report{}.WithState(s).Rotating
 	for _, item := range s.Items() {
 		switch {

@@ -31,6 +31,7 @@ type State struct {
 	FormerLogins []Login `json:"former_logins,omitempty"`
 	// RequirePass is a password of the default user, for servers that have a revoked one in requirepass.
 	RequirePass []byte `json:"requirepass,omitempty"`
+	Roster      Roster `json:"roster,omitzero"`
 }
 
 // Manages reports whether s, which may be nil, has anything to apply.
@@ -65,7 +66,7 @@ func (s *State) successor() *State {
 		maps.Copy(next.Settings, s.Settings)
 		maps.Copy(next.Users, s.Users)
 		next.Revision, next.Ignored, next.Rotation, next.FormerLogins = s.Revision, slices.Clone(s.Ignored), s.Rotation, s.FormerLogins
-		next.RequirePass = s.RequirePass
+		next.RequirePass, next.Roster = s.RequirePass, s.Roster
 	}
 	next.Revision++
 	return next

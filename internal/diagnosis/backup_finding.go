@@ -25,8 +25,10 @@ func (ck *checker) checkBackups() {
 	found := ck.report(KindBackupStale, "", staleBackupCause(b.Name, &r, stale))
 	found.Master = b.Name
 	silent := b.StoppedReporting(&r, ck.f.At)
-	if r.Scheduled() && silent {
-		found.impact("The process vedette backup run has stopped reporting (last report: " + human.Time(r.LastReported) + ").")
+	found.process = backupProcess(ck.f)
+	if found.process.silent = silent; r.Scheduled() && silent {
+		where := strings.TrimSuffix(" on "+hostOf(found.process.addr), " on ")
+		found.impact(found.Cause).Cause = "The process vedette backup run" + where + " has stopped reporting (last report: " + human.Time(r.LastReported) + ")."
 	}
 	if r.Error != "" {
 		found.impact("The last attempt failed: " + strings.TrimRight(r.Error, ".") + ".")
@@ -34,15 +36,13 @@ func (ck *checker) checkBackups() {
 	forget := "SENTINEL BACKUP " + shellquote.Quote(b.Name) + " FORGET"
 	switch {
 	case stale == topology.BackupAfterLoss:
-		found.advise("If the loss is acceptable, run vedette backup create with --new-source. Otherwise restore the earlier data, adding your usual key and S3 options",
-			ck.backupCommand("restore", b.Name, r.Location)+" --at "+r.BeforeLoss.UTC().Format(time.RFC3339Nano))
+		found.instruct("If the loss is acceptable, run vedette backup create with --new-source. Otherwise restore the earlier data, adding your usual key and S3 options",
+			ck.backupCommand("restore", r.Location)+" --at "+r.BeforeLoss.UTC().Format(time.RFC3339Nano))
 	case !r.Scheduled():
-		found.advise("If you have stopped taking backups, send "+forget+" to every sentinel. "+
-			"Otherwise take one now, adding your usual encryption and S3 options", ck.backupCommand("backup create", b.Name, r.Location))
+		found.instruct("If you have stopped taking backups, send "+forget+" to every sentinel. "+
+			"Otherwise take one now, adding your usual encryption and S3 options", ck.backupCommand("backup create", r.Location))
 	case silent:
-		// No command starts it: with the default retention, it could delete backups that must be kept.
-		found.advise("Start it again with its usual options; under systemd, the unit is vedette-backup or vedette-backup-MASTER. "+
-			"Only if you have stopped it permanently, clear this finding", ck.onEverySentinel(forget)...)
+		found.advise("Check its host, and start it again with its usual options. Only if you have stopped it permanently, send " + forget + " to every sentinel.")
 	default:
 		found.advise("Fix the fault that the log of vedette backup run shows; under systemd, see journalctl -u 'vedette-backup*'. It retries automatically.")
 	}
@@ -66,25 +66,15 @@ func staleBackupCause(name string, r *topology.BackupRecord, stale string) strin
 
 // backupCommand returns a shell command that works on a location. It has a placeholder for a location
 // that depends on the working directory or could be taken for an option.
-func (ck *checker) backupCommand(subcommand, name, location string) string {
+func (ck *checker) backupCommand(subcommand, location string) string {
 	if !strings.HasPrefix(location, "/") && !strings.HasPrefix(location, "s3://") {
 		location = "DEST"
 	}
-	command := "vedette " + subcommand + " " + shellquote.Quote(location) + " --master " + shellquote.Quote(name)
-	if ck.f.Via != "" {
-		command += " --sentinel " + ck.f.Via
-	}
-	return command
+	return ck.managementCommand(subcommand, shellquote.Quote(location))
 }
 
-// onEverySentinel returns one shell command per sentinel.
-func (ck *checker) onEverySentinel(command string) (commands []string) {
-	for i := range ck.f.Sentinels {
-		addr := ck.f.Sentinels[i].Addr
-		if addr == "" { // the reporting sentinel does not know its own address yet
-			addr = "127.0.0.1:" + ck.sentinelPort()
-		}
-		commands = append(commands, cliCommand(addr, command))
-	}
-	return commands
+// backupProcess has no address unless the roster lists it.
+func backupProcess(f *topology.Set) process {
+	listed, _ := f.Config.Roster.Find(topology.RoleBackup, "")
+	return process{role: topology.RoleBackup, addr: listed.Addr}
 }

@@ -67,7 +67,7 @@ func TestStaleBackups(t *testing.T) {
 		{"failure elsewhere", "", "", []pastReport{{ago: hour, taken: hour}, {location: "/b", err: "x"}}},
 		{"old one-off elsewhere", "", "", []pastReport{{ago: 9 * day, taken: 9 * day, location: "/b"}, {taken: hour}}},
 		{"run among bad one-offs", "", "", []pastReport{{ago: 9 * day, taken: 9 * day, location: "/b"}, live, {location: "/c", err: "x"}}},
-		{"dead run", topology.BackupStreamStalled, "-h 10.0.0.3 -p 26379 SENTINEL BACKUP m FORGET", []pastReport{dead}},
+		{"dead run", topology.BackupStreamStalled, "permanently, send SENTINEL BACKUP m FORGET", []pastReport{dead}},
 		{"dead run and a one-off", topology.BackupStreamStalled, "has stopped reporting", []pastReport{dead, {taken: second}}},
 		{"dead run and a one-off elsewhere", topology.BackupStreamStalled, "in /a", []pastReport{dead, {taken: second, location: "/b"}}},
 		{"stalled run", topology.BackupStreamStalled, "retries", []pastReport{{taken: hour, point: 61 * second, every: day, streaming: true}}},

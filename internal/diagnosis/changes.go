@@ -2,9 +2,12 @@ package diagnosis
 
 import (
 	"fmt"
+	"path"
 	"slices"
+	"strings"
 	"time"
 
+	"github.com/vedette-ha/vedette/internal/info"
 	"github.com/vedette-ha/vedette/internal/text/human"
 	"github.com/vedette-ha/vedette/internal/topology"
 )
@@ -19,59 +22,70 @@ const (
 // Key identifies a finding across diagnoses, as in [topology.History.Onsets].
 func (f *Finding) Key() string { return f.Kind + " " + f.About }
 
-// citeChanges gives each problem the last change before it that could have affected its subject.
-func (ck *checker) citeChanges() {
-	for _, f := range ck.found {
-		if f.Health == Healthy && !f.AffectsClients {
-			continue
-		}
-		onset := ck.onset(f)
-		i := slices.IndexFunc(ck.f.Changes, func(c topology.Change) bool {
-			return !c.At.After(onset) && onset.Sub(c.At) <= suspectFor && ck.mayAffect(&c, f)
-		})
-		if i >= 0 {
-			f.Change = new(ck.f.Changes[i])
-			f.cite(fmt.Sprintf("Preceded by: %s (%s).", f.Change.Describe(), human.Time(f.Change.At)))
+// citeChange gives a problem the last change before it that can cause it.
+func citeChange(set *topology.Set, f *Finding) {
+	onset := set.At // by when the fault had begun
+	if s := f.process.server; s != nil {
+		onset = onset.Add(-s.Silent)
+	}
+	if first, known := set.Onsets[f.Key()]; known && first.Before(onset) {
+		onset = first
+	}
+	for _, c := range set.Changes {
+		if (f.Health > Healthy || f.AffectsClients) && !c.At.After(onset) && onset.Sub(c.At) <= suspectFor && canCause(set, &c, f) {
+			f.Change = &c
+			f.cite(fmt.Sprintf("Preceded by: %s (%s).", c.Describe(), human.Time(c.At)))
+			return
 		}
 	}
 }
 
-// onset returns a time by which the fault behind f had begun.
-func (ck *checker) onset(f *Finding) time.Time {
-	onset := ck.f.At
-	for _, s := range ck.f.Servers() {
-		if s.Addr == f.About {
-			onset = onset.Add(-s.Silent)
-		}
-	}
-	if first, known := ck.f.Onsets[f.Key()]; known && first.Before(onset) {
-		return first
-	}
-	return onset
-}
-
-func (ck *checker) mayAffect(c *topology.Change, f *Finding) bool {
+func canCause(set *topology.Set, c *topology.Change, f *Finding) bool {
+	what, nearby := c.Kind, f.About == "" || len(c.Addrs) == 0 || slices.Contains(c.Addrs, f.About)
 	switch c.Kind {
-	case topology.ChangeStart:
-		return false
-	case topology.ChangeRestart, topology.ChangeVersion:
-		return slices.Contains(c.Addrs, f.About) && !f.Is(KindRefused, KindSentinelRefused) || c.Kind == topology.ChangeVersion && f.About == ""
 	case topology.ChangeFailover: // it is the effect of a fault on the old master's host
-		return len(c.Addrs) == 2 && f.About == c.Addrs[1]
+		nearby = slices.Index(c.Addrs, f.About) == 1
+	case topology.ChangeSetting:
+		what, _, _ = strings.Cut(strings.TrimPrefix(c.Text, "sentinel option "), " ")
+		fallthrough
+	case topology.ChangeUser, topology.ChangeFlush:
+		nearby = nearby || slices.Contains(c.Addrs, set.Master.Addr) && f.process.role != topology.RoleSentinel
 	}
-	if len(c.Addrs) == 0 { // an option of the sentinels
-		return !ck.isInstallation(c) && (f.About == "" || f.About == ck.f.Master.Addr || ck.isSentinel(f.About))
+	if f.Is(KindDrift) {
+		return strings.HasPrefix(strings.TrimPrefix(c.Text, "user "), f.topic+" ")
 	}
-	return slices.Contains(c.Addrs, f.About) || slices.Contains(c.Addrs, ck.f.Master.Addr) && !ck.isSentinel(f.About) &&
-		!f.Is(KindHostDown, KindProxyPort, KindRefused, KindUnresponsive, KindNetwork)
+	return nearby && slices.ContainsFunc(suspects(), func(s suspect) bool {
+		return s.effect(f) && slices.ContainsFunc(strings.Fields(s.changes), func(pattern string) bool { ok, _ := path.Match(pattern, what); return ok })
+	})
 }
 
-// isInstallation reports whether c enabled no-loss mode within a minute of a process's first start. Sentinels apply
-// that option from their configuration only once the replicas are ready, so it appears as a change.
-func (ck *checker) isInstallation(c *topology.Change) bool {
-	return c.Text == `sentinel option no-loss set to "yes"` && slices.ContainsFunc(ck.f.Changes, func(start topology.Change) bool {
-		return start.Kind == topology.ChangeStart && c.At.Sub(start.At).Abs() <= time.Minute
-	})
+// A suspect names the changes that can have an effect: kinds of changes, and patterns of settings.
+type suspect struct {
+	changes string
+	effect  func(*Finding) bool
+}
+
+func suspects() []suspect {
+	return []suspect{
+		{"maxmemory maxmemory-policy restore", either(faults(KindMemoryFull, KindMemorySoon, KindHostMemoryFull), mention("of memory"), signals(info.SignalEviction, info.SignalMissRate))},
+		{"maxclients", faults(KindClientsFull, KindConnectionsRejected)},
+		{"timeout", signals(info.SignalIdleTimeout)},
+		{"client-*-limit maxmemory-clients proto-max-bulk-len", either(faults(KindSlowReaders, KindFullSyncLoop), signals(info.SignalQueryBuffer, info.SignalEvicted, info.SignalProtocol))},
+		{"repl-*", faults(KindFullSyncLoop, KindLinkBreaks, KindLinkDown, KindSlowReplica, KindLag)},
+		{"replica-* slave-* *zone*", faults(KindIneligible, KindWritableReplica, KindReplicaAddress, KindZone)},
+		{"min-* no-loss-*", faults(KindFewReplicas, KindNoSpareReplica, KindWritesBlocked, KindWritesFail)},
+		{"*append* *aof-* save dir dbfilename", faults(KindNotDurable, KindDiskError, KindDiskSlow, KindDiskSoon, KindFileLost, KindNextStart)},
+		{"user requirepass master* auth-* restart", either(faults(KindPassword, KindPermission, KindMasterAuth, KindAuthFailures, KindWritesFail, KindNotApplied), signals("NOPERM", info.SignalProxyLogin))},
+		{"tls-* port bind protected-mode", either(faults(KindCertificate, KindTLSMismatch, KindNoConnections, KindProtectedMode), signals(info.SignalHandshake, info.SignalConnection))},
+		{"quorum", faults(KindHighQuorum, KindNoMajority)},
+		{"automatic", faults(KindPaused)},
+		{"down-after-* fast-detection", faults(KindRepeatedFailovers, KindFlapping)},
+		{"notify-keyspace-events hz io-threads *-max-* version failover", faults(KindSlowCommands, KindStalls, KindOverload, KindSlow)},
+		{"flush restore restart failover", signals(info.SignalFailingCommand, info.SignalMissRate, info.SignalFlush)},
+		{"restart version restore", faults(KindLoading, KindSyncing, KindLinkDown, KindStaleMaster, KindEmptyRestart, KindGuardWaiting, KindGuardRefusing, KindCertificate, KindNotDurable)},
+		{"version", either(faults(KindExited, KindRestartLoop, KindIncompatible, KindDiverged, KindVersion), signals(info.SignalUnknownCommand))},
+		{"failover", either(faults(KindMemoryFull, KindClientsFull, KindDiskSlow, KindAuthFailures), signals("NOPERM"))},
+	}
 }
 
 // ListedChanges returns the changes that a summary shows, newest first. The last failover has its own line there.

@@ -71,7 +71,7 @@ func TestAdviceForSignals(t *testing.T) {
 func TestAdvisedMinReplicasLeavesASpare(t *testing.T) {
 	f := healthyFacts()
 	f.Master.Info.MinReplicas, f.Master.Info.GoodReplicas, f.Master.Trend.Lonely = 3, 2, 9
-	if first := Diagnose(f)[0]; !strings.Contains(first.Command, "min-replicas-to-write 1") {
+	if first := Diagnose(f)[0]; !strings.Contains(first.Advice, "min-replicas-to-write 1") {
 		t.Errorf("%+v", first)
 	}
 }
@@ -95,7 +95,7 @@ func TestDeniedWritesAreReportedOnce(t *testing.T) {
 	f.Proxies = []topology.Proxy{{Addr: "10.0.0.9:6379", Master: f.Master.Addr, Local: true, Probe: topology.Probe{Result: proxymsg.ResultReadOnly}}}
 	f.Master.Info.Signals = []info.Signal{{Name: "NOPERM", Class: info.SignalRefusal, Persistent: true, Example: info.Example{User: "default",
 		Text: "NOPERM User default has no permissions to run the 'incr' command" + info.DeniedCategory + "@write"}}}
-	if found := Diagnose(f); len(found) != 1 || !found[0].Is(KindWritesFail) || found[0].Health != Degraded || !strings.Contains(found[0].Evidence[0], "incr") {
+	if found := Diagnose(f); len(found) != 1 || !found[0].Is(KindWritesFail) || found[0].Health != Degraded || !strings.Contains(found[0].Evidence[1], "incr") {
 		t.Errorf("%+v", found)
 	}
 }
@@ -139,14 +139,10 @@ func TestStalledHandshakesPointToTheNetwork(t *testing.T) {
 }
 
 func TestInstallationIsNotCitedAsAChange(t *testing.T) {
-	for uptime, cited := range map[time.Duration]bool{10 * time.Second: false, time.Hour: true} {
-		f := healthyFacts()
-		f.Master.Info.Signals = []info.Signal{{Name: info.SignalMissRate, Class: info.SignalProbe, Persistent: true}}
-		at := f.At.Add(-time.Minute)
-		f.Changes = []topology.Change{{At: at, Kind: topology.ChangeSetting, Text: `sentinel option no-loss set to "yes"`},
-			{At: at.Add(-uptime), Kind: topology.ChangeStart}}
-		if found := Diagnose(f); len(found) != 1 || (found[0].Change != nil) != cited {
-			t.Errorf("after %v: %+v", uptime, found)
-		}
+	f := healthyFacts()
+	f.Master.Info.Signals = lastingHint(info.SignalMissRate)
+	f.Changes = []topology.Change{{At: f.At.Add(-time.Minute), Kind: topology.ChangeSetting, Text: `sentinel option no-loss set to "yes"`}}
+	if found := Diagnose(f); len(found) != 1 || found[0].Change != nil {
+		t.Errorf("%+v", found)
 	}
 }

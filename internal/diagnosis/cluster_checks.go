@@ -14,7 +14,7 @@ import (
 
 // DiagnoseCluster returns the findings for a Redis Cluster, most severe first.
 func DiagnoseCluster(c *Cluster) []Finding {
-	ck := clusterChecker{checker{f: &topology.Set{At: c.At, Via: c.Via}}, c}
+	ck := clusterChecker{*newChecker(&topology.Set{At: c.At, Via: c.Via}), c}
 	ck.checkSlotCoverage()
 	ck.checkShards()
 	ck.checkVoterCount()
@@ -69,7 +69,7 @@ func (ck *clusterChecker) checkClusterDown() {
 	}
 	ck.report(KindClusterDown, addr, fmt.Sprintf("%s reports CLUSTERDOWN although all slots are assigned.", addr)).
 		impact("It may be unable to reach a majority of the masters, or it has just started.").
-		advise("Check the network between the nodes, including the cluster bus ports. For another node's view", "vedette status --cluster HOST:PORT")
+		instruct("Check the network between the nodes, including the cluster bus ports. For another node's view", "vedette status --cluster HOST:PORT")
 }
 
 // checkSlotCoverage reports unassigned slots.
@@ -97,11 +97,11 @@ func (ck *clusterChecker) checkSlotCoverage() {
 	}
 	if unassigned == SlotCount {
 		ck.report(KindSlotsUnassigned, "", "No slots are assigned: the cluster is not set up.").impact("All commands on keys fail with CLUSTERDOWN.").
-			advise("For a single-node cluster", cliCommand(ck.c.Via, "CLUSTER ADDSLOTSRANGE 0 16383")+". For several nodes: vedette cluster create HOST:PORT …")
+			instruct("For a single-node cluster", cliCommand(ck.c.Via, "CLUSTER ADDSLOTSRANGE 0 16383")+". For several nodes: vedette cluster create HOST:PORT …")
 		return
 	}
 	if unassigned > 0 {
-		ck.report(KindSlotsUnassigned, "", fmt.Sprintf("%s no owner: %s.", slotsHaveText(unassigned), formatRanges(gaps))).impact(ck.clusterDownImpact()).advise("Assign them to the existing masters", ck.fixCommand())
+		ck.report(KindSlotsUnassigned, "", fmt.Sprintf("%s no owner: %s.", slotsHaveText(unassigned), formatRanges(gaps))).impact(ck.clusterDownImpact()).advise("Assign them to the existing masters", repairs("vedette cluster fix "+ck.c.Via))
 	}
 }
 
@@ -150,7 +150,7 @@ func (ck *clusterChecker) checkShards() {
 				advise("Wait a few seconds. If this persists, check the network between the two nodes.")
 		case hasReplicas && len(ck.c.Replicas(n.ID)) == 0:
 			ck.report(KindNoReplica, n.Addr, n.Addr+" has no replica.").impact(fmt.Sprintf("If it fails, its %d slots become unavailable.", n.Count())).
-				advise("Add a replica", "vedette cluster add --replica "+ck.c.Via+" NEW-HOST:PORT")
+				instruct("Add a replica", "vedette cluster add --replica "+ck.c.Via+" NEW-HOST:PORT")
 		}
 	}
 }
@@ -173,23 +173,23 @@ func (ck *clusterChecker) reportFailedMaster(n *ClusterNode, replicas []*Cluster
 	})
 	switch all := ck.c.Replicas(n.ID); {
 	case len(all) == 0:
-		f.advise("It has no replica. Restart it. If its data is permanently lost, reassign its slots without their keys", ck.fixWithLossCommand())
+		f.instruct("It has no replica. Restart it. If its data is permanently lost, reassign its slots without their keys", ck.fixWithLossCommand())
 	case len(replicas) == 0:
-		f.advise(fmt.Sprintf("Its replica %s has also failed. Restart one of them. If their data is permanently lost, reassign the slots without their keys", all[0].Addr), ck.fixWithLossCommand())
+		f.instruct(fmt.Sprintf("Its replica %s has also failed. Restart one of them. If their data is permanently lost, reassign the slots without their keys", all[0].Addr), ck.fixWithLossCommand())
 	case ck.supervised():
-		f.impact("No replica has been promoted yet.").advise("Sentinels supervise this cluster. Query them for the reason", "vedette status --sentinel HOST:PORT")
+		f.impact("No replica has been promoted yet.").instruct("Sentinels supervise this cluster. Query them for the reason", "vedette status --sentinel HOST:PORT")
 	case !slices.ContainsFunc(replicas, func(r *ClusterNode) bool { return !r.Info.Known() || r.Info.Keys > 0 }):
-		f.impact("Its replicas have no keys.").advise("Restart it. Promote the empty replica only if the shard is empty or its data is permanently lost",
+		f.impact("Its replicas have no keys.").instruct("Restart it. Promote the empty replica only if the shard is empty or its data is permanently lost",
 			cliCommand(replicas[0].Addr, "CLUSTER FAILOVER TAKEOVER"))
 	case !ck.hasMajority():
 		masters, alive := countMasters(ck.c.Nodes)
 		f.impact(fmt.Sprintf("No replica can be elected: %d of %d masters are reachable, and a majority is required.", alive, masters)).
-			advise("Restart the failed masters. If this one cannot be recovered, promote its replica without an election", cliCommand(replicas[0].Addr, "CLUSTER FAILOVER TAKEOVER"))
+			instruct("Restart the failed masters. If this one cannot be recovered, promote its replica without an election", cliCommand(replicas[0].Addr, "CLUSTER FAILOVER TAKEOVER"))
 	case replicas[0].Diverged():
-		f.impact("Its replicas have diverged, and lack some of its writes.").advise("Restart it. If its data is permanently lost, promote a replica anyway",
+		f.impact("Its replicas have diverged, and lack some of its writes.").instruct("Restart it. If its data is permanently lost, promote a replica anyway",
 			cliCommand(replicas[0].Addr, "CLUSTER FAILOVER FORCE"))
 	default:
-		f.impact("No replica has been promoted yet.").advise("Wait a few seconds, then check the replicas' log files. To promote one without an election", cliCommand(replicas[0].Addr, "CLUSTER FAILOVER TAKEOVER"))
+		f.impact("No replica has been promoted yet.").instruct("Wait a few seconds, then check the replicas' log files. To promote one without an election", cliCommand(replicas[0].Addr, "CLUSTER FAILOVER TAKEOVER"))
 	}
 }
 
@@ -225,7 +225,7 @@ func (ck *clusterChecker) checkVoterCount() {
 	case !replicas || alive < all || ck.supervised():
 	case all < 3:
 		ck.report(KindFewMasters, "", fmt.Sprintf("Only %s slots. Automatic failover is impossible, because a majority of the masters must survive to vote.", plural.CountForm(all, "master has", "masters have"))).
-			advise("Add masters until there are three, and rebalance the slots", "vedette cluster add "+ck.c.Via+" NEW-HOST:PORT")
+			instruct("Add masters until there are three, and rebalance the slots", "vedette cluster add "+ck.c.Via+" NEW-HOST:PORT")
 	}
 }
 
@@ -262,7 +262,7 @@ func (ck *clusterChecker) checkOpenSlots() {
 			pronoun = "Its"
 		}
 		ck.report(KindSlotsOpen, "", cause).impact(pronoun+" keys are split between the nodes: commands may miss them or fail with TRYAGAIN.").
-			advise("If no migration is running, one was interrupted. To complete it", ck.fixCommand())
+			instruct("If no migration is running, one was interrupted. To complete it", ck.fixCommand())
 	}
 }
 
@@ -296,7 +296,7 @@ func (ck *clusterChecker) replied(id string) bool {
 func (ck *clusterChecker) checkNode(n *ClusterNode) {
 	switch {
 	case n.Is("noaddr"):
-		ck.report(KindNodeLost, "", fmt.Sprintf("The address of node %s is unknown.", n.ID)).advise("If it is permanently gone, remove it", ck.removeCommand(n))
+		ck.report(KindNodeLost, "", fmt.Sprintf("The address of node %s is unknown.", n.ID)).instruct("If it is permanently gone, remove it", ck.removeCommand(n))
 	case n.Is("handshake"):
 		ck.report(KindNodeJoining, n.Addr, fmt.Sprintf("%s is joining the cluster but has not completed the handshake.", n.Addr)).advise(fmt.Sprintf("If this persists, check its address and that its cluster bus port %s is open.", n.Bus))
 	case n.InMinority && ck.isFailing(n.ID) && ck.hasMajority():
@@ -307,7 +307,7 @@ func (ck *clusterChecker) checkNode(n *ClusterNode) {
 		if m := ck.c.Node(n.Master); m != nil && len(ck.candidates(m)) == 0 {
 			f.impact(fmt.Sprintf("It was the only replica of %s: if that master fails, its %d slots become unavailable.", m.Addr, m.Count()))
 		}
-		f.advise("Restart it. If it is permanently gone, remove it", ck.removeCommand(n))
+		f.instruct("Restart it. If it is permanently gone, remove it", ck.removeCommand(n))
 	case n.Asked && n.Refusal != "" && !n.Is("fail") && !n.Is("fail?"):
 		ck.report(KindToolCannotReach, n.Addr, fmt.Sprintf("%s responds to the other nodes but not to this tool: %s.", n.Addr, n.Refusal)).
 			advise("It may only be reachable from their network. If it requires authentication, use --user and --password-file.")
@@ -322,7 +322,7 @@ func (ck *clusterChecker) checkNode(n *ClusterNode) {
 	if held := n.Info.HeldSlots; held > 0 {
 		ck.report(KindSlotsBlocked, n.Addr, fmt.Sprintf("%s is blocking %s until the outcome of a migration is known.", n.Addr, plural.Count(int(held), "slot"))).
 			impact("Commands on these slots fail with TRYAGAIN.").
-			advise("Restore its connection to the target, and to a majority of the sentinels or masters", cliCommand(n.Addr, "CLUSTER GETSLOTMIGRATIONS"))
+			advise("Restore its connection to the target, and to a majority of the sentinels or masters", query(n.Addr, "CLUSTER GETSLOTMIGRATIONS"))
 	}
 	subject := "The master " + n.Addr
 	if n.Master != "" {
@@ -332,7 +332,7 @@ func (ck *clusterChecker) checkNode(n *ClusterNode) {
 			if strings.Contains(reason, "lacks writes") {
 				f.advise("It keeps its newer data, and will replace the master. Do not restart or remove it.")
 			} else {
-				f.advise("If authentication is failing", cliCommand(n.Addr, "CONFIG SET masterauth PASSWORD"))
+				f.instruct("If authentication is failing", cliCommand(n.Addr, "CONFIG SET masterauth PASSWORD"))
 			}
 		}
 	}
@@ -365,7 +365,7 @@ func (ck *clusterChecker) reportDivergedNode(n *ClusterNode, subject string) {
 	case n.Info.Vedette:
 		f.advise(resyncsByItself)
 	default:
-		f.advise("Fix the cause shown in its log file, such as unsupported JSON keys. Until then, keep it from being elected",
+		f.instruct("Fix the cause shown in its log file, such as unsupported JSON keys. Until then, keep it from being elected",
 			cliCommand(n.Addr, "CONFIG SET cluster-replica-no-failover yes"))
 	}
 }

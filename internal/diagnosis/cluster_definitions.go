@@ -109,7 +109,7 @@ func (ck *clusterChecker) checkDefinitions() {
 		case len(d.Differs) > 0:
 			ck.report(KindShardsDiffer, "", d.String()).impact("The same command may give different results on different shards.").advise("Choose a version, and install it on all nodes.")
 		default:
-			ck.report(KindShardsDiffer, "", d.String()).impact("Commands that use it fail on those nodes.").advise("Delete it everywhere, or copy it", ck.fixCommand())
+			ck.report(KindShardsDiffer, "", d.String()).impact("Commands that use it fail on those nodes.").instruct("Delete it everywhere, or copy it", ck.fixCommand())
 		}
 	}
 }

@@ -37,7 +37,7 @@ func (ck *clusterChecker) checkColocation() {
 				continue
 			}
 			f := ck.report(KindReplicaColocated, r.Addr, fmt.Sprintf("The replica %s is on the same host as its master %s.", r.Addr, master.Addr)).
-				advise("Replace it with a node on another host", "vedette cluster replace "+r.Addr+" NEW-HOST:PORT")
+				instruct("Replace it with a node on another host", "vedette cluster replace "+r.Addr+" NEW-HOST:PORT")
 			if elsewhere {
 				f.Health = Healthy
 			} else {

@@ -38,7 +38,7 @@ func (ck *clusterChecker) checkSupervisors() {
 	if masters > 0 && !confirmed {
 		ck.report(KindSentinelsDown, "", "No sentinel has confirmed a master recently: a majority of the supervising sentinels is down or unreachable.").
 			impact("No master can be failed over, and no slot can migrate.").
-			advise("Restart them. If they are permanently lost", "vedette cluster free "+ck.c.Via)
+			instruct("Restart them. If they are permanently lost", "vedette cluster free "+ck.c.Via)
 	}
 	alive := 0
 	for _, h := range heard {

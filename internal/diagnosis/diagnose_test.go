@@ -56,7 +56,7 @@ func (s *faultCase) test(t *testing.T) {
 	if len(found) == 0 {
 		t.Fatal("no findings")
 	}
-	first := found[0]
+	first := Fold(found)[0]
 	if !first.Is(s.kind) || !strings.HasPrefix(first.Cause, s.cause) || !strings.Contains(first.Advice, s.advice) {
 		t.Errorf("%s: %s\n-> %s", first.Kind, first.Text, first.Advice)
 	}
@@ -115,7 +115,7 @@ func TestCluster(t *testing.T) {
 func TestDiagnoseServer(t *testing.T) {
 	i := Info{Role: info.RoleSlave, GoodReplicas: -1, Policy: "noeviction", LinkError: "WRONGPASS invalid username-password pair"}
 	found := DiagnoseServer(healthyFacts().At, topology.Server{Addr: "10.0.0.2:6379", Up: true, Info: i})
-	if len(found) != 1 || found[0].Kind != "masterauth" || found[0].Commands[0] != "vedette cli -h 10.0.0.2 -p 6379 CONFIG SET masterauth PASSWORD" {
+	if len(found) != 1 || found[0].Kind != "masterauth" || !strings.HasSuffix(found[0].Advice, "vedette cli -h 10.0.0.2 -p 6379 CONFIG SET masterauth PASSWORD") {
 		t.Errorf("%+v", found)
 	}
 	i.Role, i.LinkError, i.MemoryMax, i.MemoryCounted = info.RoleMaster, "", 100*mb, 100*mb

@@ -8,7 +8,7 @@
 //
 // kinds.go is the catalog of the kinds of findings.
 //
-// Each root cause yields one finding; its symptoms are suppressed. servers.go, server_info.go and
-// sentinels.go check individual processes, and set.go derives the impact on the replica set. The
-// package does no I/O and reads no clock.
+// Checks only add findings: servers.go, server_info.go and sentinels.go check individual processes, and set.go
+// derives the impact on the replica set. causes.go says which finding explains which, and [Fold] shows each effect
+// under its cause. The package does no I/O and reads no clock.
 package diagnosis

@@ -33,7 +33,7 @@ func (ck *checker) checkConfig() {
 	}
 	if c.Rotating != "" {
 		ck.report(KindRotation, "", fmt.Sprintf("The password of the user %q is being rotated, and the old one is still valid.", c.Rotating)).
-			advise("When all clients use the new password", ck.managementCommand("rotate-password", shellquote.Quote(c.Rotating), "--finish"))
+			instruct("When all clients use the new password", ck.managementCommand("rotate-password", shellquote.Quote(c.Rotating), "--finish"))
 	}
 	if c.Unread != "" {
 		ck.report(KindDriftUnchecked, "", "The users and settings of the servers were not compared: "+strings.TrimSuffix(c.Unread, ".")+".").
@@ -86,7 +86,7 @@ func (ck *checker) reportDrift(d desired.Difference, all []desired.Difference) {
 		cause += " It also differs on " + human.List(others) + "."
 	}
 	found, name := ck.report(KindDrift, "", cause), shellquote.Quote(d.Name)
-	if found.Health = Healthy; d.Harmful {
+	if found.Health, found.topic = Healthy, d.Name; d.Harmful {
 		found.Health = Degraded
 		found.impact("Clients can notice this after a failover.")
 	}
@@ -94,52 +94,14 @@ func (ck *checker) reportDrift(d desired.Difference, all []desired.Difference) {
 	case ck.f.Unrecorded: // Redis Sentinel
 		found.advise("Make the same change on every server, and save it with CONFIG REWRITE.")
 	case d.MasterLacks:
-		found.advise("Delete it everywhere", ck.managementCommand("user delete", name))
+		found.instruct("If no client needs it, delete it everywhere", ck.managementCommand("user delete", name))
 	case d.Kind == desired.KindUser:
-		found.advise("Give every server the master's user", ck.managementCommand("user set", name))
+		found.instruct("If the master's user is the right one, give it to every server", ck.managementCommand("user set", name))
 	case d.Name == "masterauth":
-		found.advise("Check masteruser, or set a password that all servers accept", ck.managementCommand("config set", name, "--value-file", "FILE"))
+		found.instruct("Check masteruser, or set a password that all servers accept", ck.managementCommand("config set", name, "--value-file", "FILE"))
 	case !desired.Manageable(d.Name):
-		found.advise("Set it on each server with CONFIG SET and CONFIG REWRITE. If the difference is intended", ck.managementCommand("config ignore", name))
+		found.instruct("Set it on each server with CONFIG SET and CONFIG REWRITE. If the difference is intended", ck.managementCommand("config ignore", name))
 	default:
-		found.advise("Unless this is intended (see vedette config ignore), give every server the master's value", ck.managementCommand("config set", name, shellquote.Quote(d.MasterValue)))
+		found.instruct("Unless this is intended (see vedette config ignore), give every server the master's value", ck.managementCommand("config set", name, shellquote.Quote(d.MasterValue)))
 	}
-}
-
-// dropContradictedDrift removes the advice to spread a value that another finding advises to change.
-func (ck *checker) dropContradictedDrift() {
-	setting := func(f *Finding) string {
-		rest, sets := strings.CutPrefix(strings.Join(f.Commands, "; "), "vedette config set ")
-		if name, _, _ := strings.Cut(rest, " "); sets {
-			return name
-		}
-		return ""
-	}
-	all := slices.Clone(ck.found)
-	ck.found = slices.DeleteFunc(ck.found, func(f *Finding) bool {
-		return f.Is(KindDrift) && setting(f) != "" && slices.ContainsFunc(all, func(other *Finding) bool {
-			return !other.Is(KindDrift) && other.Health >= f.Health && setting(other) == setting(f)
-		})
-	})
-}
-
-// setCommand returns the shell command that changes a setting of the server at addr. It changes all
-// servers if CONFIG SET would be reverted, or would leave the master different from its replicas.
-func (ck *checker) setCommand(addr, name, value string) string {
-	c, item := &ck.f.Config, desired.Item{Kind: desired.KindSetting, Name: name}
-	createsDrift := c.Compared && !ck.f.Unrecorded && addr == ck.f.Master.Addr && desired.DriftIsHarmful(name) && !slices.Contains(c.Ignored, item)
-	managesMaster := ck.canManage() && addr == ck.f.Master.Addr && desired.Manageable(name) && !slices.Contains(c.Ignored, item)
-	if createsDrift || managesMaster || slices.Contains(c.Managed, item) {
-		return ck.managementCommand("config set", name, shellquote.Quote(value))
-	}
-	return cliCommand(addr, "CONFIG SET "+name+" "+shellquote.Quote(value))
-}
-
-// managementCommand returns the shell command that runs vedette config, user or rotate-password.
-func (ck *checker) managementCommand(command string, args ...string) string {
-	words := append([]string{"vedette", command}, args...)
-	if words = append(words, "--master", ck.monitoredName()); ck.f.Via != "" {
-		words = append(words, "--sentinel", ck.f.Via)
-	}
-	return strings.Join(words, " ")
 }

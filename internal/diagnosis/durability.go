@@ -57,7 +57,7 @@ func (ck *checker) checkDurability() {
 		name, _, _ := strings.Cut(setting, " ")
 		f := ck.report(KindNotDurable, "", "No-loss mode runs with "+setting+" on "+human.List(addrs[setting])+".").
 			impact("A power failure of all servers can lose acknowledged writes, and recovery needs an operator.")
-		restore := ck.managementCommand("config set", name, desired.DurableValue(name))
+		restore := repairs(ck.managementCommand("config set", name, desired.DurableValue(name)))
 		if c := ck.f.Copies; c != nil && c.Consistency {
 			f.impact("The sentinels do not let such a server continue alone.").advise("no-loss-prefer consistency requires", restore)
 			continue

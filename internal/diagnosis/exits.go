@@ -14,13 +14,14 @@ import (
 func (ck *checker) checkExits() {
 	var seen []string
 	for _, r := range ck.f.Reports {
-		e, f := r.Exit, ck.findingFor(r.Addr)
+		e, f := r.Exit, ck.find(func(f *Finding) bool {
+			return f.About == r.Addr && f.hasFault(KindRefused, KindUnresponsive, KindMasterDown, KindLoading, KindErrorReply, KindWrongPort, KindTLSMismatch, KindSentinelRefused, KindSentinelUnresponsive, KindSentinelTLSMismatch)
+		})
 		if e != nil && e.Cause != topology.ExitKilled && !slices.Contains(seen, r.Addr) && ck.isOwnService(&r) {
 			// A hint, because the findings about the missing proxy or the stale backup decide the health.
 			f = ck.report(KindExited, r.Addr, "")
-			f.Health = Healthy
-		} else if e == nil || f == nil || slices.Contains(seen, r.Addr) ||
-			!f.Is(KindRefused, KindUnresponsive, KindMasterDown, KindLoading, KindErrorReply, KindSentinelRefused, KindSentinelUnresponsive) {
+			f.Health, f.process = Healthy, reporter(ck.f, &r)
+		} else if e == nil || f == nil || slices.Contains(seen, r.Addr) {
 			continue
 		}
 		seen = append(seen, r.Addr)
@@ -33,18 +34,20 @@ func (ck *checker) checkExits() {
 		if loop {
 			verb = " fails at each start: "
 		}
-		if f.Cause = ck.subjectOf(&r) + verb + trimPeriods(e.Reason) + "."; f.Is(KindMasterDown) {
-			f.Advice = strings.Replace(f.Advice, "Start it.", "Fix that cause; under systemd, it then starts by itself.", 1)
-			continue // keep the advice about the failover
+		f.Cause, f.brief = ck.subjectOf(&r)+verb+trimPeriods(e.Reason)+".", false
+		advice := "Fix that cause; under systemd, the process then starts by itself."
+		if f.rootCause = e.Cause == topology.ExitMemory; f.rootCause {
+			advice = memoryAdvice
 		}
-		f.reclassify(KindExited)
-		f.advise("Fix that cause; under systemd, the process then starts by itself. For the details", logCommand(r.Role, r.Addr))
-		if e.Cause == topology.ExitMemory && !ck.isOwnService(&r) { // whose units have various names
-			f.advise("Give it more memory: raise the unit's MemoryMax, or free memory on its host. To see the limit",
-				onHost(r.Addr, "systemctl show --property MemoryMax,Result,NRestarts vedette-"+r.Role))
+		if f.Is(KindMasterDown) { // keep the advice about the failover
+			f.fault, f.remedy.text = KindExited, strings.Replace(f.remedy.text, "Start it.", advice, 1)
+		} else {
+			f.advise(advice).reclassify(KindExited)
 		}
 	}
 }
+
+const memoryAdvice = "Give it more memory: raise the MemoryMax of its unit or the limit of its container, or free memory on its host."
 
 // isOwnService reports whether r is about a vanished proxy or a backup process of this replica set.
 func (ck *checker) isOwnService(r *topology.Report) bool {

@@ -12,11 +12,13 @@ import (
 // A failure domain is a host or a zone: a group of processes that can fail together. This file finds
 // those whose loss the replica set does not tolerate.
 
-// process is a server or a sentinel.
+// process is a server or a sentinel. A finding may also be about a proxy or a backup process.
 type process struct {
-	addr   string
-	place  info.Placement
-	server *topology.Server // nil for a sentinel
+	role, addr string
+	place      info.Placement
+	server     *topology.Server // nil for other roles
+	// stopped means that its host is up, and silent that there is no sign of either.
+	stopped, silent bool
 }
 
 type failureDomain struct {
@@ -43,7 +45,8 @@ func (ck *checker) checkFailureDomains() {
 func processesOf(f *topology.Set) (all []process, complete bool) {
 	complete = true
 	add := func(s *topology.Server) {
-		all = append(all, process{s.Addr, s.Info.Placement, s})
+		silent := (s.Down || s.Silent >= topology.UnresponsiveAfter) && (s.Trouble == "silent" || s.Trouble == "") && s.Text == ""
+		all = append(all, process{topology.RoleServer, s.Addr, s.Info.Placement, s, s.Trouble == "refused", silent})
 		complete = complete && s.Up && !s.Down
 	}
 	add(&f.Master)
@@ -52,7 +55,8 @@ func processesOf(f *topology.Set) (all []process, complete bool) {
 	}
 	for i := range f.Sentinels {
 		s := &f.Sentinels[i]
-		all = append(all, process{addr: s.Addr, place: s.Placement})
+		silent := !s.Self && !s.Answers() && !s.Refused && s.Refusal+s.Text+s.Language == ""
+		all = append(all, process{topology.RoleSentinel, s.Addr, s.Placement, nil, s.Refused && !s.Up, silent})
 		complete = complete && s.Usable() && s.Addr != ""
 	}
 	return all, complete

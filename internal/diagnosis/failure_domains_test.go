@@ -54,7 +54,7 @@ func TestSinglePointsOfFailure(t *testing.T) {
 			[]string{"the host that runs 10.0.0.1 and 10.0.0.2 would take m down: no replica that can be promoted would remain"}},
 		{"1 1 1", "1 1 1", func(f *topology.Set) { f.Replicas[0].Up = false }, nil},
 	} {
-		ck := &checker{f: layout(c.servers, c.sentinels)}
+		ck := newChecker(layout(c.servers, c.sentinels))
 		if c.edit != nil {
 			c.edit(ck.f)
 		}
@@ -78,7 +78,7 @@ func TestZoneSettingsThatDoNotMatchTheServers(t *testing.T) {
 			f.Copies, f.Replicas[1].Copy = &topology.Copies{OtherZone: true}, topology.CopyBehind
 		},
 	} {
-		ck := &checker{f: layout("1/a 2/a 3/b", "1 2 3")}
+		ck := newChecker(layout("1/a 2/a 3/b", "1 2 3"))
 		edit(ck.f)
 		ck.checkZones()
 		if want == "" && len(ck.found) > 0 || want != "" && (len(ck.found) != 1 || !strings.Contains(ck.found[0].Cause, want)) {
@@ -103,7 +103,7 @@ func TestHealthOfWritePolicies(t *testing.T) {
 			f.Replicas[0].Copy, f.Replicas[1].Copy = topology.CopyBehind, topology.CopyBehind
 		}, "blocked", Down},
 	} {
-		ck := &checker{f: layout("1 2 3", "1 2 3")}
+		ck := newChecker(layout("1 2 3", "1 2 3"))
 		ck.f.Next = ck.f.Replicas[0].Addr
 		c.edit(ck.f)
 		ck.checkNoLoss()

@@ -255,7 +255,7 @@ func masterFaults() []faultCase {
 		{name: "the only replica cannot authenticate", edit: func(f *topology.Set) {
 			f.Master.Trend.BadLogins, f.Master.Info.AuthFailureHost, f.Replicas, f.Next = 60, "10.0.0.7", nil, ""
 		}, kind: KindAuthFailures, cause: "The master 10.0.0.1:6379 reports repeated authentication failures from 10.0.0.7",
-			advice: "vedette cli -h 10.0.0.7 -p PORT CONFIG SET masterauth PASSWORD", impact: "It has no replica to fail over to."},
+			advice: "vedette cli -h 10.0.0.7 -p 6379 CONFIG SET masterauth PASSWORD", count: 2},
 		{name: "maxmemory far below the dataset size", edit: func(f *topology.Set) {
 			i := &f.Master.Info
 			i.MemoryMax, i.MemoryCounted, i.Policy = 100*mb, 300*mb, "noeviction"

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/vedette-ha/vedette/internal/info"
 	"github.com/vedette-ha/vedette/internal/topology"
 )
 
@@ -48,8 +49,8 @@ type Finding struct {
 	Text        string `json:"text"`
 	Cause       string `json:"cause"`
 	Consequence string `json:"consequence"`
-	// Advice is the remedy, and ends with Commands. Each command can be pasted into a shell after
-	// replacing placeholders such as PASSWORD.
+	// Advice is the remedy, and ends with Commands. These can be pasted as they are: they only read, or repair the
+	// likely cause. A step that needs a decision or a value is only in the text.
 	Advice   string   `json:"advice"`
 	Commands []string `json:"commands,omitempty"`
 	// Remedy and Command are the advice in two parts, for display: prose, and one line to paste into a shell.
@@ -67,10 +68,14 @@ type Finding struct {
 	// the cause is an application or its own proxy.
 	AffectsClients bool `json:"affects_clients,omitempty"`
 
-	// in a finding about an unreachable host ([KindHostDown]), the affected addresses
-	unresponsive []string
-	// in a finding of [KindClientsAffected], the name of its signal
-	symptom string
+	remedy  remedy
+	fault   Kind         // what is wrong with the process. It differs from Kind if that names the resulting outage
+	process process      // the one to act on
+	covers  []string     // the addresses of other processes for which the finding stands
+	peer    string       // the other end, if it is about a link
+	signal  *info.Signal // set if it is derived from one
+	topic   string       // tells apart the faults of a general kind
+	brief   bool         // a reply is overdue, but only just
 	// set if it explains other findings of the same severity, whose kinds come first in the catalog
 	rootCause bool
 }
@@ -88,6 +93,10 @@ func Caveat(found ...Finding) string {
 		return ", but some clients are affected"
 	case slices.ContainsFunc(found, func(f Finding) bool { return f.Is(KindNextStart) }):
 		return ", but a proxy would not start again" // for any other process, the finding is not a hint
+	case slices.ContainsFunc(found, func(f Finding) bool { return f.Is(KindNotEnabled) }):
+		return ", but would not recover from a reboot"
+	case slices.ContainsFunc(found, func(f Finding) bool { return f.Is(KindVersion) }):
+		return ", but versions differ"
 	}
 	return ""
 }
@@ -102,7 +111,31 @@ func (f *Finding) CountsRecentEvents() bool { return f.kind().has(recurrence) }
 func (f *Finding) kind() Kind { return Kind(f.Kind) }
 
 // reclassify changes the kind of f, but not its severity.
-func (f *Finding) reclassify(kind Kind) { f.Kind = string(kind) }
+func (f *Finding) reclassify(kind Kind) {
+	if f.kind() == f.fault {
+		f.Kind = string(kind)
+	}
+	f.fault = kind
+}
+
+// escalate gives f the kind of the outage that its fault causes.
+func (f *Finding) escalate(kind Kind) { f.Kind, f.Health = string(kind), Down }
+
+func (f *Finding) hasFault(kinds ...Kind) bool {
+	return slices.Contains(kinds, cmp.Or(f.fault, f.kind()))
+}
+
+// isMalfunction reports whether a check has found that a process does not work now. Mere slowness explains no other fault.
+func (f *Finding) isMalfunction() bool {
+	return f.Health > Healthy && f.signal == nil && !f.kind().has(slowness|outlook)
+}
+
+// IsAlarm reports whether f keeps the deployment from being plainly healthy.
+func (f *Finding) IsAlarm() bool { return f.Health > Healthy || IsProminent(f) }
+
+// IsDeviation reports whether f only says that the deployment differs from what was installed. Maintenance causes and
+// repairs that, and so does not wait for it.
+func (f *Finding) IsDeviation() bool { return f.Is(KindProxyMissing, KindNotEnabled, KindVersion) }
 
 // Line returns the whole finding as one line.
 func (f *Finding) Line() string { return strings.TrimSpace(f.Text + " " + f.Advice) }
@@ -120,54 +153,42 @@ func (f *Finding) Steady() string {
 	return strings.Join(words, " ")
 }
 
-// cite adds a line of evidence.
-func (f *Finding) cite(evidence string) *Finding {
-	if evidence != "" && len(f.Evidence) < maxEvidence && !slices.Contains(f.Evidence, evidence) {
-		f.Evidence = append(f.Evidence, evidence)
+// cite adds lines of evidence.
+func (f *Finding) cite(evidence ...string) *Finding {
+	for _, line := range evidence {
+		if line != "" && len(f.Evidence) < maxEvidence && !slices.Contains(f.Evidence, line) {
+			f.Evidence = append(f.Evidence, line)
+		}
 	}
 	return f
 }
 
 const maxEvidence = 8
 
-// finish sets Text, Advice, Remedy and Command from their parts.
-func (f *Finding) finish() {
-	f.Text = strings.TrimSpace(f.Cause + " " + f.Consequence)
-	commands := strings.Join(f.Commands, "; ")
-	f.Remedy, f.Command = f.Advice, cmp.Or(commands, f.Command)
-	if !strings.Contains(f.Advice, commands) {
-		f.Remedy = strings.TrimRight(f.Advice, ".:") + ":"
-		f.Advice = f.Remedy + " " + commands
-	}
-}
-
-// Merge sorts the findings of several replica sets and combines those about the same unreachable host.
+// Merge sorts the findings of several replica sets, lists those that they share once, and combines those about the
+// same unreachable host. A set without a server on that host reports only its sentinel.
 func Merge(found []Finding) []Finding {
+	found = slices.Clone(found)
+	Sort(found)
 	merged := make([]Finding, 0, len(found)) // non-nil, to encode as [] in JSON
-	first := map[string]int{}                // host -> index in merged
+	hosts, seen := map[string]*Finding{}, map[[4]string]bool{}
 	for _, f := range found {
-		host := hostOf(f.About)
-		i, known := first[host]
-		switch {
-		case !f.Is(KindHostDown) || len(f.unresponsive) == 0:
-		case known:
-			merged[i].mergeHost(&f)
-			continue
-		default:
-			first[host] = len(merged)
+		key := [...]string{f.Master, f.Kind, f.About, (&Finding{Text: cmp.Or(f.Cause, f.Text)}).Steady()}
+		if f.Is(KindBackupStale) { // the sentinels may have different reports
+			key[3] = ""
 		}
-		merged = append(merged, f)
-	}
-	covered := map[string]bool{}
-	for i := range merged {
-		for _, addr := range merged[i].unresponsive {
-			covered[addr] = true
+		duplicate := seen[key]
+		seen[key] = true
+		switch host := hosts[hostOf(f.About)]; {
+		case duplicate:
+		case host != nil && f.Is(KindHostDown):
+			host.mergeHost(&f)
+		case host == nil || !f.Is(KindSentinelUnresponsive) || !covered(host, &f):
+			if merged = append(merged, f); f.Is(KindHostDown) && len(f.covers) > 0 {
+				hosts[hostOf(f.About)] = &merged[len(merged)-1]
+			}
 		}
 	}
-	// Drop findings about an unresponsive sentinel if its whole host is already reported. They come
-	// from replica sets with no data server on that host.
-	merged = slices.DeleteFunc(merged, func(f Finding) bool { return f.Is(KindSentinelUnresponsive) && covered[f.About] })
-	Sort(merged)
 	return merged
 }
 
@@ -175,8 +196,8 @@ func Merge(found []Finding) []Finding {
 func (f *Finding) mergeHost(g *Finding) {
 	f.Consequence = strings.TrimSpace(f.labeledConsequence() + " " + g.labeledConsequence())
 	f.Master, f.Health = "", max(f.Health, g.Health)
-	f.unresponsive = slices.Compact(slices.Sorted(slices.Values(slices.Concat(f.unresponsive, g.unresponsive))))
-	f.Cause = hostDownText(hostOf(f.About), f.unresponsive)
+	f.covers = slices.Compact(slices.Sorted(slices.Values(slices.Concat(f.covers, g.covers))))
+	f.Cause = hostDownText(hostOf(f.About), f.covers)
 	f.Text = strings.TrimSpace(f.Cause + " " + f.Consequence)
 }
 

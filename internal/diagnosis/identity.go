@@ -2,7 +2,6 @@ package diagnosis
 
 import (
 	"fmt"
-	"strings"
 
 	"github.com/vedette-ha/vedette/internal/topology"
 )
@@ -56,11 +55,9 @@ func (ck *checker) checkDeployment(s *topology.Server, subject string) *Finding 
 // replacesData precedes every command that makes a server with foreign data a replica.
 const replacesData = ", which replaces all its data"
 
-// adviseForeign sets the advice for a server with foreign data. The harmless remedy comes first, and is the
-// only one in [Finding.Commands].
-func (ck *checker) adviseForeign(f *Finding, alternative string, commands ...string) *Finding {
-	reset := ck.sentinelCommand("RESET %s", ck.name())
-	return f.advise("Remove the address from this replica set: "+reset+". "+alternative+replacesData+": "+strings.Join(commands, "; "), reset)
+// adviseForeign sets the advice for a server with foreign data. The harmless remedy comes first.
+func (ck *checker) adviseForeign(f *Finding, alternative string, steps ...string) *Finding {
+	return f.instruct("Remove the address from this replica set: "+ck.sentinelCommand("RESET %s", ck.name())+". "+alternative+replacesData, steps...)
 }
 
 // suggestAnnouncing returns f, which may be nil. It extends f if the replica r is connected to the master

@@ -20,7 +20,7 @@ func (ck *checker) reportIgnored(s *topology.Sentinel, l topology.Line) {
 	args := strings.Join(values, " ")
 	cause := fmt.Sprintf("A directive in sentinel.conf is ignored by %s: sentinel %s %s %s.", where, l.Option, ck.f.Name, strings.Join(l.Values, " "))
 	if l.Option == "monitor" {
-		ck.report(KindDirectiveIgnored, s.Addr, cause).impact("The current master is "+l.Instead+".").advise("To monitor a different replica set under this name",
+		ck.report(KindDirectiveIgnored, s.Addr, cause).impact("The current master is "+l.Instead+".").instruct("To monitor a different replica set under this name",
 			ck.sentinelCommand("REMOVE %s", ck.name()), ck.sentinelCommand("MONITOR %s %s", ck.name(), args))
 		return
 	}
@@ -28,5 +28,5 @@ func (ck *checker) reportIgnored(s *topology.Sentinel, l topology.Line) {
 		args = "PASSWORD"
 	}
 	ck.report(KindDirectiveIgnored, s.Addr, cause).impact("The replicated setting takes precedence: "+l.Instead+".").
-		advise("If the file is correct, apply its value to all sentinels", ck.sentinelCommand("SET %s %s %s", ck.name(), l.Option, args))
+		instruct("If the file is correct, apply its value to all sentinels", ck.sentinelCommand("SET %s %s %s", ck.name(), l.Option, args))
 }

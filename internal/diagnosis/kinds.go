@@ -4,7 +4,8 @@ import "slices"
 
 // Kind is a kind of finding. Its text appears in JSON, metrics and alerts, and must not change.
 //
-// To add a kind, declare it below, give it a row in the catalog, and report it from a check.
+// To add a kind, declare it below, give it a row in the catalog, and report it from a check. causes.go says what it
+// explains, and changes.go what can cause it.
 type Kind string
 
 // KindInfo is everything that is known about a kind.
@@ -24,6 +25,7 @@ const (
 	slowness                     // is about a process that works, but slowly, and so explains no other fault
 	recurrence                   // counts recent events, which planned restarts also cause
 	dataLoss                     // is shown next to the health status, which describes only current service
+	outlook                      // warns of a future fault, and so explains no present one
 )
 
 // Kinds returns the catalog, the most important kind first.
@@ -77,7 +79,7 @@ var catalog = [...]KindInfo{
 	{KindFileLost, Degraded, 0, "a file that a server or sentinel needs after a restart was deleted, replaced or truncated, or its last write failed"},
 	{KindFewReplicas, Degraded, 0, "the master rejects writes because `min-replicas-to-write` is not met"},
 	{KindRefusals, Degraded, recurrence, "a process keeps refusing connections, TLS handshakes or commands; a hint if clients only probe"},
-	{KindNextStart, Degraded, 0, "a running process would not start again: its binary, configuration, certificates or data files are unusable"},
+	{KindNextStart, Degraded, outlook, "a running process would not start again: its binary, configuration, certificates or data files are unusable"},
 	{KindBusy, Degraded, 0, "a long-running script is blocking a server"},
 	{KindHandover, Degraded, 0, "a `FAILOVER` command is still in progress on a server"},
 	{KindClientPause, Degraded, 0, "`CLIENT PAUSE` is in effect"},
@@ -116,6 +118,7 @@ var catalog = [...]KindInfo{
 	{KindSlowConnections, Degraded, slowness, "new connections to a server are often slow or fail"},
 	{KindSlow, Degraded, slowness, "a server repeatedly replies slowly, for an unknown reason"},
 	{KindProxy, Degraded, 0, "a proxy does not serve its clients"},
+	{KindProxyMissing, Degraded, shared, "a local proxy that `vedette apply` has installed sends no heartbeats"},
 	{KindProxyPort, Degraded, 0, "a sentinel runs, but its peers cannot connect to its `proxy-port`"},
 	{KindProxyLink, Degraded, 0, "a proxy cannot reach the master directly; a sentinel relays its connections, or its clients wait"},
 	{KindSameAddress, Degraded, shared, "several sentinels announce the same address"},
@@ -161,15 +164,15 @@ var catalog = [...]KindInfo{
 	{KindRestartLoop, Degraded, recurrence, "a server is in a restart loop"},
 	{KindFlapping, Degraded, grouped, "a server is intermittently unresponsive"},
 	{KindLinkBreaks, Degraded, recurrence, "replication links drop repeatedly"},
-	{KindAuthFailures, Degraded, 0, "a server sees repeated authentication failures, possibly from a new replica"},
+	{KindAuthFailures, Degraded, 0, "a server sees repeated authentication failures, possibly from a new replica; a hint if they are few, or come from an unknown host"},
 	{KindWritesToReplica, Degraded, recurrence, "clients write to a replica"},
 	{KindSlowReaders, Degraded, 0, "slow clients are disconnected for exceeding the output buffer limit"},
 	{KindConnectionsRejected, Degraded, 0, "a server has rejected connections recently"},
 	{KindSignal, Degraded, recurrence, "a process keeps logging a warning or error; a hint for a single error in the last ten minutes"},
-	{KindMemorySoon, Degraded, 0, "`maxmemory` will be reached, and no key can be evicted"},
+	{KindMemorySoon, Degraded, outlook, "`maxmemory` will be reached, and no key can be evicted"},
 	{KindHostMemoryFull, Degraded, 0, "a server uses nearly all the memory of its host or cgroup; a hint if `maxmemory` leaves the smallest server too little headroom"},
 	{KindSentinelDiskSlow, Degraded, shared, "a sentinel's disk is slow, which delays failovers"},
-	{KindDiskSoon, Degraded, 0, "a disk will soon be full, or too full for an AOF rewrite"},
+	{KindDiskSoon, Degraded, outlook, "a disk will soon be full, or too full for an AOF rewrite"},
 	{KindClockSkew, Degraded, shared, "clocks are skewed between hosts"},
 	{KindUnsupervisedCluster, Degraded, 0, "the master belongs to a Redis Cluster that these sentinels do not supervise"},
 	{KindSentinelCertificate, Degraded, shared, "sentinels do not accept each other's TLS certificates"},
@@ -186,12 +189,15 @@ var catalog = [...]KindInfo{
 	{KindForeignSentinel, Degraded, 0, "a sentinel of another deployment replies at a known address"},
 	{KindTwoNames, Degraded, shared, "one replica set is monitored under two names"},
 	{KindContested, Degraded, 0, "another sentinel cluster also monitors the master"},
-	{KindCertificateSoon, Degraded, shared, "a TLS certificate expires soon"},
+	{KindCertificateSoon, Degraded, shared | outlook, "a TLS certificate expires soon"},
 	{KindBackupStale, Degraded, 0, "the last good backup is overdue, a continuous backup has stalled, or no backup has succeeded"},
+	{KindNotEnabled, Degraded, outlook, "a systemd unit would not start after a reboot; a hint unless `vedette apply` has installed it"},
+	{KindVersion, Degraded, shared | outlook, "an upgrade is unfinished; a hint unless `vedette.yaml` names the version"},
 	{KindGuardUnconfirmed, Healthy, 0, "a restarted master accepts writes although no sentinel has confirmed its role"},
 	{KindWritableReplica, Healthy, 0, "a replica accepts client writes"},
 	{KindClientsAffected, Healthy, slowness, "clients time out, wait long, read slowly or have a bad network path, and no other finding explains it"},
 	{KindProxyGone, Healthy, 0, "a proxy stopped sending heartbeats within the last 15 minutes, without shutting down"},
+	{KindProxyStopped, Healthy, shared, "a proxy that `vedette.yaml` does not list was stopped with clients within the last 15 minutes"},
 	{KindToolDenied, Healthy, 0, "a server or sentinel denies access to the tool"},
 	{KindToolCannotReach, Healthy, 0, "a server or sentinel is up, but the tool cannot reach it"},
 	{KindToolCannotResolve, Healthy, shared, "the tool cannot resolve some host names"},
@@ -279,6 +285,7 @@ const (
 	KindSlowConnections      Kind = "slow-connections"
 	KindSlow                 Kind = "slow"
 	KindProxy                Kind = "proxy"
+	KindProxyMissing         Kind = "proxy-missing"
 	KindProxyPort            Kind = "proxy-port"
 	KindProxyLink            Kind = "proxy-link"
 	KindSameAddress          Kind = "same-address"
@@ -351,10 +358,13 @@ const (
 	KindContested            Kind = "contested"
 	KindCertificateSoon      Kind = "certificate-soon"
 	KindBackupStale          Kind = "backup-stale"
+	KindNotEnabled           Kind = "not-enabled"
+	KindVersion              Kind = "version"
 	KindGuardUnconfirmed     Kind = "guard-unconfirmed"
 	KindWritableReplica      Kind = "writable"
 	KindClientsAffected      Kind = "clients-affected"
 	KindProxyGone            Kind = "proxy-gone"
+	KindProxyStopped         Kind = "proxy-stopped"
 	KindToolDenied           Kind = "not-let-in"
 	KindToolCannotReach      Kind = "not-reached"
 	KindToolCannotResolve    Kind = "names"

@@ -54,7 +54,7 @@ func TestCatalogMatchesChecks(t *testing.T) {
 	files, _ := filepath.Glob("*.go")
 	fset, declared, named := token.NewFileSet(), map[Kind]string{}, map[string]bool{}
 	// the first and last argument that is a kind, by function
-	kindArgs := map[string][2]int{"report": {0, 0}, "reclassify": {0, 0}, "keepOnly": {0, 0}, "Is": {0, 99}, "has": {1, 99}, "dropKinds": {1, 99}}
+	kindArgs := map[string][2]int{"report": {0, 0}, "reclassify": {0, 0}, "escalate": {0, 0}, "Is": {0, 99}, "has": {1, 99}, "hasFault": {0, 99}}
 	for _, name := range files {
 		if strings.HasSuffix(name, "_test.go") {
 			continue
@@ -70,7 +70,7 @@ func TestCatalogMatchesChecks(t *testing.T) {
 					declared[Kind(strings.Trim(n.Values[0].(*ast.BasicLit).Value, `"`))] = n.Names[0].Name
 				}
 			case *ast.Ident:
-				named[n.Name] = named[n.Name] || name != "kinds.go"
+				named[n.Name] = named[n.Name] || name != "kinds.go" && name != "causes.go" && name != "changes.go"
 			case *ast.CallExpr:
 				method, ok := n.Fun.(*ast.SelectorExpr)
 				if !ok {

@@ -19,7 +19,7 @@ func (ck *checker) checkRequests(s *topology.Server, subject string) bool {
 	slow := &s.Info.Traffic.Slow
 	if addr := s.Info.Traffic.ThrottledBy; addr != "" {
 		ck.report(KindSlowReplica, addr, fmt.Sprintf("The replica %s lags, so %s slows its writers down (repl-flow-control).", addr, human.LowerFirst(subject))).
-			advise("Check that replica's load and the bandwidth of its link to the master. To see how long writers have waited", cliCommand(s.Addr, "INFO replication"))
+			advise("Check that replica's load and the bandwidth of its link to the master. To see how long writers have waited", query(s.Addr, "INFO replication"))
 		return true
 	}
 	if slow.Cause == "" {
@@ -34,7 +34,7 @@ func (ck *checker) checkRequests(s *topology.Server, subject string) bool {
 	if f == nil {
 		f = ck.report(KindOverload, s.Addr, fmt.Sprintf("%s is overloaded: %s, mostly waiting for its event loop.", subject, took)).
 			impact(clientImpact(s, "All clients are slow.")).impact(mainClient(s.Busiest)).
-			advise("Reduce the load, and check its host for CPU contention. To see the busiest commands, keys and clients", cliCommand(s.Addr, "INFO busiest"))
+			advise("Reduce the load, and check its host for CPU contention. To see the busiest commands, keys and clients", query(s.Addr, "INFO busiest"))
 		blameFanOut(f, s)
 	}
 	m := slow.Mean
@@ -49,11 +49,11 @@ func (ck *checker) reportCause(s *topology.Server, subject, cause, effect string
 	if name, ok := strings.CutPrefix(cause, info.StallCommand); ok {
 		f = ck.report(KindSlowCommands, s.Addr, fmt.Sprintf("%s is repeatedly blocked by slow %s commands, %s.", subject, commandName(name), effect)).
 			impact(clientImpact(s, "All clients wait meanwhile.")).
-			advise("Stop or rewrite those commands. To find their arguments and clients", cliCommand(s.Addr, "SLOWLOG GET 5"))
+			advise("Stop or rewrite those commands. To find their arguments and clients", query(s.Addr, "SLOWLOG GET 5"))
 		if top := s.Busiest; name == "exec" && top != nil && len(top.Commands) > 0 { // the profile has the commands within
 			name = top.Commands[0].Name
 			f.impact("These transactions mostly run "+commandName(name)+".").
-				advise("Make them smaller or cheaper. To see their keys and clients", cliCommand(ck.f.Master.Addr, "INFO busiest"))
+				advise("Make them smaller or cheaper. To see their keys and clients", query(ck.f.Master.Addr, "INFO busiest"))
 		}
 		blameCommand(f, s.Busiest, name)
 		blameFanOut(f, s)
@@ -67,11 +67,11 @@ func (ck *checker) reportCause(s *topology.Server, subject, cause, effect string
 	}
 	if addr, ok := strings.CutPrefix(cause, info.CauseReplica); ok && addr != "" {
 		f = ck.report(KindSlowReplica, addr, fmt.Sprintf("The replica %s is slow to acknowledge, %s on %s.", addr, effect, human.LowerFirst(subject))).
-			advise("Check that replica's disk and CPU, and the network between it and the master. To see its fsync times", cliCommand(addr, "INFO persistence"))
+			advise("Check that replica's disk and CPU, and the network between it and the master. To see its fsync times", query(addr, "INFO persistence"))
 	} else if ok {
 		f = ck.report(KindSlowReplica, s.Addr, fmt.Sprintf("The replicas of %s are slow to acknowledge, %s.", human.LowerFirst(subject), effect))
 		f.advise("Check the network between them, and the replicas' disks. A failover helps only if the master's network is at fault. "+
-			"To see the round-trip times", onHost(s.Addr, "ss -tin"))
+			"To see the round-trip times", inspect(s.Addr, "ss -tin"))
 	}
 	return f
 }

@@ -26,9 +26,7 @@ func (ck *checker) acceptDataCommand(addr string) string {
 	return ck.sentinelCommand("ACCEPT-DATA %s %s %s", ck.name(), shellquote.Quote(hostOf(addr)), portOf(addr))
 }
 
-// keepMasterAdvice explains how to keep a master that restarted with older data. Commands that choose
-// between datasets appear only in the advice text, because [Finding.Commands] are steps to run in
-// order, not alternatives.
+// keepMasterAdvice explains how to keep a master that restarted with older data.
 func (ck *checker) keepMasterAdvice() string {
 	return "To keep the master's data and discard newer writes: " + ck.acceptDataCommand(ck.f.Master.Addr) + "."
 }
@@ -139,9 +137,9 @@ func (ck *checker) reportDiverged(s *topology.Server, subject string) {
 		f.advise(resyncsByItself)
 	// an older Vedette replica, which does not resynchronize automatically after diverging
 	case s.Info.Vedette || s.Info.SkippedCommands > 0:
-		f.advise("Its log file names the commands. Install the master's version, then force a full sync", ck.resyncCommands(s.Addr)...)
+		f.instruct("Its log file names the commands. Install the master's version, then force a full sync", ck.resyncCommands(s.Addr)...)
 	default:
-		f.advise("Fix the cause shown in its log file, such as unsupported JSON keys. Then force a full sync and reset unexpected_error_replies",
+		f.instruct("Fix the cause shown in its log file, such as unsupported JSON keys. Then force a full sync and reset unexpected_error_replies",
 			append(ck.fullSyncCommands(s.Addr), cliCommand(s.Addr, "CONFIG RESETSTAT"))...)
 	}
 }

@@ -57,11 +57,11 @@ func (ck *checker) checkLosses() {
 	}
 	if len(measured) > 0 {
 		ck.report(KindWritesLost, "", "Writes were lost: "+listLosses(measured)+".").
-			advise(RescueAdvice+" Details", ck.toolCommand("history"))
+			advise(RescueAdvice+" Details", reads(ck.toolCommand("history")))
 	}
 	if len(unknown) > 0 {
 		ck.report(KindLossUnknown, "", "Writes may have been lost "+listLosses(unknown)+".").impact("The amount is unknown.").
-			advise("If a server is still down, start it, so that the sentinels can compare its data. "+RescueAdvice+" Details", ck.toolCommand("history"))
+			advise("If a server is still down, start it, so that the sentinels can compare its data. "+RescueAdvice+" Details", reads(ck.toolCommand("history")))
 	}
 }
 

@@ -75,15 +75,15 @@ func limitOwner(i *info.Server) string {
 }
 
 // raiseMaxmemory returns advice and a command that add half to needed bytes, as far as every server has room.
-func raiseMaxmemory(ck *checker, advice, addr string, needed int64) (_, command string) {
+func raiseMaxmemory(ck *checker, advice, addr string, needed int64) (string, command) {
 	b, limit := budgetOf(ck.f.Servers()...), needed+needed/2+1<<20
 	if b.smallest != nil && limit > b.safe {
 		if limit = b.safe; limit < needed+needed/8 {
 			return fmt.Sprintf("Delete keys, or add memory before you raise maxmemory: the %s of %s has only %s. To find large keys",
-				limitOwner(&b.smallest.Info), b.smallest.Addr, human.Size(b.smallest.Info.MemoryLimit())), cliCommand(addr, "--memkeys")
+				limitOwner(&b.smallest.Info), b.smallest.Addr, human.Size(b.smallest.Info.MemoryLimit())), query(addr, "--memkeys")
 		}
 	}
-	return advice, ck.setCommand(addr, "maxmemory", megabytes(limit))
+	return advice, ck.raise(addr, "maxmemory", megabytes(limit))
 }
 
 // check reports that the kernel would stop a server before the maxmemory of m does. m is the master,
@@ -108,7 +108,7 @@ func (b memoryBudget) check(ck *checker, m *topology.Server, subject string) {
 		f = ck.report(KindHostMemoryFull, s.Addr, fmt.Sprintf("%s uses %s of its %s's %s of memory.", subject, human.Size(max(s.Info.MemoryProcess, s.Info.Memory)), limitOwner(&s.Info), human.Size(s.Info.MemoryLimit()))).
 			impact("The OOM killer may terminate it.")
 		if protected {
-			f.advise("Add memory, or find what it uses beyond maxmemory, such as the buffers of clients and replicas", cliCommand(s.Addr, "INFO memory"))
+			f.advise("Add memory, or find what it uses beyond maxmemory, such as the buffers of clients and replicas", query(s.Addr, "INFO memory"))
 			return
 		}
 	case i.MemoryMax > small.MemoryLimit(), small.ReportsCgroup && i.MemoryMax > b.safe+b.safe/4:
@@ -124,11 +124,11 @@ func (b memoryBudget) check(ck *checker, m *topology.Server, subject string) {
 	default:
 		return
 	}
-	advice := "Set a limit that fits every server"
+	advice := "Add memory. Or, if writes may fail or keys be evicted at that size, set a limit that fits every server"
 	if i.MemoryCounted > b.safe {
 		advice = fmt.Sprintf("Add memory. Or delete keys until %s are in use instead of %s, and then set that limit", human.Size(b.safe), human.Size(i.MemoryCounted))
 	}
-	f.advise(advice, ck.setCommand(m.Addr, "maxmemory", megabytes(b.safe)))
+	f.instruct(advice, ck.setCommand(m.Addr, "maxmemory", megabytes(b.safe)))
 }
 
 // fullest returns the running server that uses the largest fraction of its limit.

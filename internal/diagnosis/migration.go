@@ -17,11 +17,11 @@ func checkMigration(ck *checker) {
 	case m == nil:
 		if master.Info.Importing && slices.ContainsFunc(ck.f.Proxies, findsClosed) { // either alone may be stale
 			ck.report(KindWritesFail, master.Addr, "A migration that the sentinels do not record has closed the master "+master.Addr+" to writes.").
-				advise("Unless its source is in use, reopen it", ck.managementCommand("migrate abort"))
+				instruct("Unless its source is in use, reopen it", ck.managementCommand("migrate abort"))
 		}
 	case m.Outage(ck.f.At) != "":
 		ck.report(KindMigrationStalled, "", fmt.Sprintf("The migration from %s has stalled: %s.", m.Source, m.Outage(ck.f.At))).
-			impact("Applications may be unable to write to either side.").advise("Make one side writable", ck.managementCommand(m.WayOut()))
+			impact("Applications may be unable to write to either side.").advise("Make one side writable", repairs(ck.managementCommand(m.WayOut())))
 	}
 }
 

@@ -39,7 +39,7 @@ func TestMigrationIsAFaultOnlyWithoutAWritableSide(t *testing.T) {
 			}
 		}
 	}
-	if found := Diagnose(closedTarget()); len(found) != 1 || !strings.Contains(found[0].Command, "migrate abort") {
+	if found := Diagnose(closedTarget()); len(found) != 1 || !strings.Contains(found[0].Advice, "migrate abort") {
 		t.Errorf("without a record: %+v", found)
 	}
 }

@@ -45,7 +45,7 @@ func (ck *checker) checkNoLoss() {
 	}
 	if c.Pending {
 		ck.report(kind, ck.f.Master.Addr, "The master has not entered no-loss mode yet.").impact(impact).
-			advise("If this persists, either it cannot write to its data directory (see its log file) or the sentinels' ACL user lacks a permission", cliCommand(ck.f.Master.Addr, "ACL SETUSER USER +noloss"))
+			instruct("If this persists, either it cannot write to its data directory (see its log file) or the sentinels' ACL user lacks a permission", cliCommand(ck.f.Master.Addr, "ACL SETUSER USER +noloss"))
 		return
 	}
 	var first *Finding
@@ -64,8 +64,7 @@ func (ck *checker) checkNoLoss() {
 		ck.report(KindOneCopy, "", "New writes have only one copy, on the master "+ck.f.Master.Addr+".").impact(oneCopyImpact).
 			advise("Bring the replica back, or replace its host. It rejoins automatically once it has caught up.")
 	case first != nil && c.State == "blocked":
-		first.reclassify(kind)
-		first.Health = Down
+		first.escalate(kind)
 		first.impact(impact)
 		if !c.Prefer && !c.OtherZone && !c.Consistency {
 			first.impact("If no server can return, add a replica, or accept writes with one copy: SENTINEL SET " + ck.name() +
@@ -82,7 +81,7 @@ func (ck *checker) checkNoLoss() {
 	case c.OtherZone && c.State != "blocked":
 		ck.report(kind, "", impact).advise("no-loss-other-zone tolerates a failure with servers in three zones, or two in each of two zones. Add a replica: " + ck.addReplicaCommand("HOST:PORT"))
 	default:
-		ck.report(kind, "", impact).advise("Check the lag of each replica to find the one that is not acknowledging writes", cliCommand(ck.f.Master.Addr, "INFO replication"))
+		ck.report(kind, "", impact).advise("Check the lag of each replica to find the one that is not acknowledging writes", query(ck.f.Master.Addr, "INFO replication"))
 	}
 }
 
@@ -101,7 +100,7 @@ func (ck *checker) reportWitnessLayout(c *topology.Copies) {
 	if found.Health = Healthy; c.Prefer {
 		found.Consequence = ""
 		found.Cause = "With two data servers and no-loss-prefer availability, either server continues alone, which can lose acknowledged writes."
-		found.advise("To restore the guarantee", ck.sentinelCommand("SET %s no-loss-prefer safety", ck.name()))
+		found.instruct("To restore the guarantee", ck.sentinelCommand("SET %s no-loss-prefer safety", ck.name()))
 	}
 }
 
@@ -129,8 +128,9 @@ func noLossImpact(c *topology.Copies) (kind Kind, impact string) {
 func (ck *checker) reportOutOfSync(r *topology.Server) *Finding {
 	cause := "The replica " + r.Addr + " is not in the in-sync set: " + r.WhyNoCopy() + "."
 	if r.Copy == topology.CopySlow {
-		ck.dropKinds(r.Addr, KindDiskSlow)
-		return ck.report(KindDiskSlow, r.Addr, cause).advise(diskAdvice + " The replica rejoins automatically when its disk has recovered, or if another server fails.")
+		f := ck.report(KindDiskSlow, r.Addr, cause)
+		f.covers = []string{r.Addr}
+		return f.advise(diskAdvice + " The replica rejoins automatically when its disk has recovered, or if another server fails.")
 	}
 	f := ck.report(KindNoSpareInSync, r.Addr, cause)
 	switch r.Copy {
@@ -141,7 +141,7 @@ func (ck *checker) reportOutOfSync(r *topology.Server) *Finding {
 	case topology.CopyDisconnected:
 		return f.advise("Check its log file.")
 	case topology.CopyPending:
-		return f.advise("If this persists, either it cannot write to its data directory (see its log file) or the sentinels' ACL user lacks a permission", cliCommand(r.Addr, "ACL SETUSER USER +noloss"))
+		return f.instruct("If this persists, either it cannot write to its data directory (see its log file) or the sentinels' ACL user lacks a permission", cliCommand(r.Addr, "ACL SETUSER USER +noloss"))
 	}
 	return f.advise("Start it.")
 }
@@ -151,10 +151,10 @@ func (ck *checker) adviseAfterCrash(found *Finding) {
 	const advice = "Only appendfsync always lets no-loss mode resume by itself after all servers crash. Start any server that is still down. " +
 		"If that does not help, continue with the newest data among the servers that can be master now, "
 	if ck.f.ReplicaNewer {
-		found.advise(advice+"which a replica has", ck.toolCommand("failover", "--accept-data-loss"))
+		found.instruct(advice+"which a replica has", ck.toolCommand("failover", "--accept-data-loss"))
 		return
 	}
-	found.advise(advice+"which the master has", ck.acceptDataCommand(ck.f.Master.Addr))
+	found.instruct(advice+"which the master has", ck.acceptDataCommand(ck.f.Master.Addr))
 }
 
 // reportLastInSync lists the replicas that last held every acknowledged write, when the master is down
@@ -182,7 +182,7 @@ func (ck *checker) reportSuperseded() {
 	c := ck.f.Copies
 	if c.NeverLed {
 		ck.report(KindWritesBlocked, "", "The master is not serving clients: it is configured with no-loss yes, and no sentinel has activated it as master.").
-			advise("Enable no-loss mode on these sentinels", ck.sentinelCommand("SET %s no-loss yes", ck.name()))
+			instruct("Enable no-loss mode on these sentinels", ck.sentinelCommand("SET %s no-loss yes", ck.name()))
 		return
 	}
 	detail := "the servers reject role changes from these sentinels"
@@ -191,8 +191,8 @@ func (ck *checker) reportSuperseded() {
 	}
 	f := ck.report(KindSuperseded, "", "No-loss mode was enabled by another sentinel cluster, or before this one lost its state: "+detail+".")
 	if ck.f.Master.Down {
-		f.advise("Disable no-loss mode on all reachable servers", ck.sentinelCommand("SET %s no-loss no", ck.name()))
+		f.instruct("Disable no-loss mode on all reachable servers", ck.sentinelCommand("SET %s no-loss no", ck.name()))
 		return
 	}
-	f.advise("If the other sentinels are gone, take control and keep the master's data", ck.sentinelCommand("SET %s no-loss yes", ck.name()))
+	f.instruct("If the other sentinels are gone, take control and keep the master's data", ck.sentinelCommand("SET %s no-loss yes", ck.name()))
 }

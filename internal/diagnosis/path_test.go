@@ -76,11 +76,11 @@ func TestFindingCitesTheChangeBeforeIt(t *testing.T) {
 	f := healthyFacts()
 	slowEval(f)
 	change := func(ago time.Duration, text, addr string) topology.Change {
-		return topology.Change{At: f.At.Add(-ago), Kind: topology.ChangeSetting, Text: text, Addrs: []string{addr}, By: "10.0.9.7 (user admin)"}
+		return topology.Change{At: f.At.Add(-ago), Kind: topology.ChangeSetting, Text: "hz " + text, Addrs: []string{addr}, By: "10.0.9.7 (user admin)"}
 	}
 	f.Changes = []topology.Change{change(time.Second, "a remedy", f.Master.Addr), change(time.Minute, "elsewhere", f.Replicas[0].Addr), change(2*time.Minute, "the cause", f.Master.Addr)}
 	f.Onsets = map[string]time.Time{"slow-commands " + f.Master.Addr: f.At.Add(-30 * time.Second)}
-	if first := Diagnose(f)[0]; first.Change == nil || first.Change.Text != "the cause" || !strings.Contains(first.Text, `10.0.9.9 (user batch) and use the key "hot:key"`) {
+	if first := Diagnose(f)[0]; first.Change == nil || first.Change.Text != "hz the cause" || !strings.Contains(first.Text, `10.0.9.9 (user batch) and use the key "hot:key"`) {
 		t.Errorf("%+v", first)
 	}
 	f.RemoveClientData()

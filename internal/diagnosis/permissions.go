@@ -25,7 +25,7 @@ func (ck *checker) checkSentinelUsers() {
 	for _, e := range users {
 		text := fmt.Sprintf("The sentinels' ACL user %q has more permissions than tools and applications need: +%s.", e.User, strings.Join(e.Commands, " +"))
 		ck.report(KindExcessPermissions, e.User, text).impact("It can pose as a sentinel, and so may learn the data servers' password.").
-			advise("Unless other sentinels log in as this user, restrict it, and save that with SENTINEL FLUSHCONFIG or ACL SAVE", commands[e.User]...)
+			instruct("Unless other sentinels log in as this user, restrict it, and save that with SENTINEL FLUSHCONFIG or ACL SAVE", commands[e.User]...)
 	}
 }
 

@@ -24,6 +24,7 @@ func (ck *checker) checkPath() {
 	}
 	ck.checkProxyPorts()
 	ck.checkProbes()
+	checkAbsentProxies(ck)
 	for _, p := range ck.f.GoneProxies {
 		if p.Sentinel == "" { // otherwise that sentinel has a finding
 			ck.reportGoneProxy(&p)
@@ -32,10 +33,6 @@ func (ck *checker) checkPath() {
 }
 
 func (ck *checker) reportGoneProxy(p *topology.Proxy) {
-	if i := slices.IndexFunc(ck.found, func(f *Finding) bool { return f.About == p.Addr && f.Is(KindExited) }); i >= 0 {
-		ck.found[i].AffectsClients = p.Clients > 0
-		return
-	}
 	f := ck.report(KindProxyGone, p.Addr, fmt.Sprintf("The proxy %s has vanished without shutting down, or cannot reach %s. It was last seen at %s, with %s.",
 		p.Addr, cmp.Or(ck.f.Via, "this sentinel"), human.Time(p.LastSeen), plural.Count(p.Clients, "client"))).
 		advise("Check that it is running and not frozen, and the network from its host to the sentinels.")
@@ -45,7 +42,7 @@ func (ck *checker) reportGoneProxy(p *topology.Proxy) {
 	stalling := ck.citeStalledHandshakes(f, hostOf(p.Addr))
 	if f.AffectsClients = p.Clients > 0 || stalling; stalling {
 		f.Cause += " " + stallingText
-		f.advise(badLinkAdvice+" To see the state of its connections", onHost(p.Addr, "ss -tin"))
+		f.advise(badLinkAdvice+" To see the state of its connections", inspect(p.Addr, "ss -tin"))
 	}
 }
 
@@ -71,6 +68,7 @@ func (ck *checker) hasKind(kinds ...Kind) bool {
 // reportProxy reports a fault of one proxy. That of an application is only a hint.
 func (ck *checker) reportProxy(kind Kind, p *topology.Proxy, cause string) *Finding {
 	f := ck.report(kind, p.Addr, cause)
+	f.process = proxyProcess(p)
 	if f.AffectsClients = p.Clients > 0; p.OfApplication() {
 		f.Health = Healthy
 	}
@@ -85,8 +83,8 @@ func (ck *checker) checkProxyPorts() {
 			if f == nil {
 				f = ck.report(KindProxyPort, fault.Addr, fmt.Sprintf("The proxy port %s accepts no connections, although its sentinel runs: %s.", fault.Addr, fault.Text)).
 					impact("Applications may be unable to connect to it.").
-					advise(fmt.Sprintf("Check the firewall rules for port %s on that host and on the way to it (nft list ruleset, iptables -S).", portOf(fault.Addr)))
-				f.Health, reported[fault.Addr] = Healthy, f
+					advise(fmt.Sprintf("Check the firewall rules for port %s on that host and on the way to it (iptables -S, nft list ruleset).", portOf(fault.Addr)), inspect(fault.Addr, "sudo nft list ruleset"))
+				f.Health, f.peer, reported[fault.Addr] = Healthy, o.By, f
 			}
 			if f.cite(fmt.Sprintf("From %s: %s.", cmp.Or(o.By, "this sentinel"), fault.Text)); !fault.Intended {
 				f.Health = Degraded
@@ -115,9 +113,10 @@ func (ck *checker) checkProbes() {
 		switch readOnly := p.Probe.Result == proxymsg.ResultReadOnly; {
 		case readOnly && whole == nil:
 			whole = ck.report(KindWritesFail, master, "No application can write: the user default may run no write command, and only admin may.").
-				impact("Every write gets a NOPERM error.").advise("Unless that is intended, restore the permission", ck.userCommand(master, "default", "+@write"))
-			whole.Health = Healthy
-			ck.absorbWriteDenials(whole)
+				impact("Every write gets a NOPERM error.").instruct("Unless that is intended, restore the permission", ck.userCommand(master, "default", "+@write"))
+			if whole.topic = defaultMayNotWrite; ck.find(func(f *Finding) bool { return f != whole && sameTopic(whole, f) }) == nil {
+				whole.Health = Healthy
+			}
 		case readOnly:
 		case explained || ck.hasAbout(p.Addr, KindProxy, KindProxyLink):
 			continue
@@ -137,17 +136,6 @@ func (ck *checker) checkProbes() {
 	}
 }
 
-// absorbWriteDenials turns the findings about the default user's denied writes into evidence for their cause.
-func (ck *checker) absorbWriteDenials(cause *Finding) {
-	ck.found = slices.DeleteFunc(ck.found, func(f *Finding) bool {
-		symptom := f.Is(KindRefusals) && f.About == cause.About && strings.Contains(f.Cause, "NOPERM User default ") && strings.HasSuffix(f.Cause, "@write.")
-		if symptom {
-			cause.Health, cause.Evidence = max(cause.Health, f.Health), f.Evidence
-		}
-		return symptom
-	})
-}
-
 // hasAbout is like has, but includes hints.
 func (ck *checker) hasAbout(addr string, kinds ...Kind) bool {
 	return slices.ContainsFunc(ck.found, func(f *Finding) bool { return f.About == addr && f.Is(kinds...) })
@@ -158,4 +146,14 @@ func probeFault(p *topology.Proxy) string {
 		return "a probe gets no reply in time"
 	}
 	return strings.TrimRight(p.Probe.Detail, ".")
+}
+
+// defaultMayNotWrite is the topic of the findings that say so.
+const defaultMayNotWrite = "default -@write"
+
+func proxyProcess(p *topology.Proxy) process {
+	if p.Sentinel != "" || p.Embedded {
+		return process{role: topology.RoleSentinel, addr: p.Addr}
+	}
+	return process{role: topology.RoleProxy, addr: cmp.Or(p.Name, p.Addr)}
 }

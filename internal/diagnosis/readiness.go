@@ -42,8 +42,7 @@ func (ck *checker) checkReadiness() {
 		reason.impact("Automatic failover is not possible: " + lacksVotersText(f))
 	}
 	if f.Suppressed() {
-		advice, commands := ck.suppressedAdvice()
-		ck.report(Kind(f.Held.Code), "", human.UpperFirst(ck.suppressedText())+".").impact("If the master fails now, no failover will start.").advise(advice, commands...).Code = OnHold
+		ck.adviseSuppressed(ck.report(Kind(f.Held.Code), "", human.UpperFirst(ck.suppressedText())+".").impact("If the master fails now, no failover will start.")).Code = OnHold
 	}
 	ck.checkCandidates()
 	ck.checkSpareReplicas()
@@ -55,7 +54,7 @@ func (ck *checker) checkSpareReplicas() {
 	if need := m.Info.MinReplicas; replicas > 0 && need >= replicas && !m.LacksReplicas() {
 		ck.report(KindNoSpareReplica, "", fmt.Sprintf("min-replicas-to-write is %d, and the master has no more replicas than that.", need)).
 			impact("If any server fails, writes are rejected, even after a failover.").
-			advise("Add a replica, or lower the setting", ck.setCommand(m.Addr, "min-replicas-to-write", fmt.Sprint(replicas-1)))
+			instruct("Add a replica, or lower the setting", ck.setCommand(m.Addr, "min-replicas-to-write", fmt.Sprint(replicas-1)))
 	}
 }
 
@@ -88,13 +87,13 @@ func (ck *checker) reportNoQuorum() {
 	}
 	if kind == KindNoMajority && len(unavailable) > 0 && !f.Leaderless() { // during an election, missing peers are not the cause
 		cause = fmt.Sprintf("Sentinels unavailable (%d of %d): %s.", len(unavailable), len(f.Sentinels), human.List(unavailable))
-		for _, addr := range unavailable {
-			ck.drop(addr)
-		}
+	} else {
+		unavailable = nil
 	}
-	found := ck.report(kind, "", cause).impact("Automatic failover is not possible.").advise(ck.noQuorumAdvice())
+	found := ck.adviseNoQuorum(ck.report(kind, "", cause).impact("Automatic failover is not possible."))
+	found.covers = unavailable
 	if found.Code = NoQuorum; kind == KindHighQuorum && f.Undecided.Code == topology.Forming {
-		found.advise("Start the remaining sentinels. If there are none, lower the quorum on each", ck.broadcastCommands(fmt.Sprintf("SENTINEL SET %s quorum %d", ck.name(), len(f.Sentinels)/2+1))...)
+		found.instruct("Start the remaining sentinels. If there are none, lower the quorum on each", ck.broadcastCommands(fmt.Sprintf("SENTINEL SET %s quorum %d", ck.name(), len(f.Sentinels)/2+1))...)
 	}
 	// Sentinels discover each other through the master, so a wrong auth-pass keeps them from forming a
 	// cluster.
@@ -105,7 +104,7 @@ func (ck *checker) reportNoQuorum() {
 		if addr == f.Via { // another sentinel on this host; its port is unknown
 			addr = net.JoinHostPort(host, "PORT")
 		}
-		found.advise("Set the correct password on each of the other sentinels", cliCommand(addr, "SENTINEL SET "+ck.name()+" auth-pass PASSWORD"))
+		found.instruct("Set the correct password on each of the other sentinels", cliCommand(addr, "SENTINEL SET "+ck.name()+" auth-pass PASSWORD"))
 	}
 }
 
@@ -147,28 +146,28 @@ func sentinelsWithDiskFault(f *topology.Set) (addrs []string) {
 	return addrs
 }
 
-func (ck *checker) noQuorumAdvice() (advice string, command string) {
+func (ck *checker) adviseNoQuorum(found *Finding) *Finding {
 	f := ck.f
 	switch f.Undecided.Code {
 	case topology.Tilt:
-		return "Check the load on its host.", ""
+		return found.advise("Check the load on its host.")
 	case topology.Forming:
-		return "All sentinels must monitor the same master, and be able to reach the servers and each other.", ""
+		return found.advise("All sentinels must monitor the same master, and be able to reach the servers and each other.")
 	case topology.HighQuorum:
-		return "Lower the quorum to a majority", ck.sentinelCommand("SET %s quorum %d", ck.name(), len(f.Sentinels)/2+1)
+		return found.instruct("Unless sentinels are missing, lower the quorum to a majority", ck.sentinelCommand("SET %s quorum %d", ck.name(), len(f.Sentinels)/2+1))
 	case topology.Outvoted:
-		return "Stop the Redis Sentinels when you want Vedette to take control.", ""
+		return found.advise("Stop the Redis Sentinels when you want Vedette to take control.")
 	}
 	if f.Leaderless() {
-		return "Retry in a few seconds.", ""
+		return found.advise("Retry in a few seconds.")
 	}
 	if full := sentinelsWithDiskFault(f); len(full) > 0 {
-		return fmt.Sprintf("Free disk space on %s, or repair the disks.", human.List(full)), ""
+		return found.advise(fmt.Sprintf("Free disk space on %s, or repair the disks.", human.List(full)))
 	}
 	if f.Master.Down {
-		return "Start the sentinels that are down. Only if they are permanently lost and not running anywhere", takeoverCommand(ck, nil)
+		return found.instruct("Start the sentinels that are down. Only if they are permanently lost and not running anywhere", takeoverCommand(ck, nil))
 	}
-	return "Start the sentinels that are down.", ""
+	return found.advise("Start the sentinels that are down.")
 }
 
 func (ck *checker) suppressedText() string {
@@ -197,21 +196,21 @@ func (ck *checker) suppressedText() string {
 	return "the master is running, and the sentinels may be misconfigured"
 }
 
-func (ck *checker) suppressedAdvice() (string, []string) {
+func (ck *checker) adviseSuppressed(found *Finding) *Finding {
 	switch ck.f.Held.Code {
 	case topology.Paused:
 		if ck.f.Master.RolledBack() {
-			return ck.keepMasterAdvice() + " To keep the newer data of a replica", []string{ck.toolCommand("resume")}
+			return found.instruct(ck.keepMasterAdvice()+" To keep the newer data of a replica", ck.toolCommand("resume"))
 		}
-		return "To resume automatic failovers", []string{ck.toolCommand("resume")}
+		found.advise("To resume automatic failovers", repairs(ck.toolCommand("resume")))
 	case topology.Interval:
-		return "To fail over anyway", []string{ck.toolCommand("failover", "--force")}
+		found.instruct("To fail over anyway", ck.toolCommand("failover", "--force"))
 	case topology.Veto:
-		return "Check the script's conditions. To fail over anyway", []string{ck.toolCommand("failover", "--force")}
+		found.instruct("Check the script's conditions. To fail over anyway", ck.toolCommand("failover", "--force"))
 	case topology.NeverReached:
-		return "Start the master if it is not running. Otherwise, check the network between this sentinel and the servers.", nil
+		found.advise("Start the master if it is not running. Otherwise, check the network between this sentinel and the servers.")
 	}
-	return "", nil
+	return found
 }
 
 // checkCandidates reports replicas that are ineligible for promotion, and the lack of any eligible one.
@@ -259,11 +258,11 @@ func (ck *checker) reportIneligible(r *topology.Server) *Finding {
 	f := ck.report(KindIneligible, r.Addr, "The replica "+r.Addr+" cannot be promoted: "+r.WhyUnfit()+".")
 	switch r.Unfit {
 	case "priority 0":
-		return f.advise("If this is not intended", cliCommand(r.Addr, "CONFIG SET replica-priority 100"))
+		return f.instruct("If this is not intended", cliCommand(r.Addr, "CONFIG SET replica-priority 100"))
 	case topology.UnfitZone:
-		return f.advise("Add a replica to the active site, or switch to the standby site", ck.toolCommand("failover", "--zone", shellquote.Quote(cmp.Or(r.Info.Placement.Zone, "ZONE"))))
+		return f.instruct("Add a replica to the active site, or switch to the standby site", ck.toolCommand("failover", "--zone", shellquote.Quote(cmp.Or(r.Info.Placement.Zone, "ZONE"))))
 	case "follows another history":
-		return f.advise("Force a full sync", ck.resyncCommands(r.Addr)...)
+		return f.instruct("If it has no data that you need, force a full sync", ck.resyncCommands(r.Addr)...)
 	case "lacks answered writes":
 		if r.Copy != topology.CopyUnsupported && ck.f.Master.Down && ck.f.Copies.OneCopy() {
 			return f.advise("Wait: it catches up when the master returns.")

@@ -37,18 +37,18 @@ func (ck *checker) checkSentinels() {
 		}
 		if s.Unproven {
 			ck.report(KindSecretMismatch, s.Addr, "The sentinel "+s.Addr+" has a different cluster-secret from its peers, or none.").impact("It remains a member for now.").
-				advise("Set the same secret as on its peers", cliCommand(s.Addr, "SENTINEL CONFIG SET cluster-secret SECRET"))
+				instruct("Set the same secret as on its peers", cliCommand(s.Addr, "SENTINEL CONFIG SET cluster-secret SECRET"))
 		}
 	}
 	ck.checkDuplicateAddress()
 	ck.checkSentinelUsers()
 	for _, addr := range ck.f.Foreign {
 		ck.report(KindSecretMismatch, addr, "The sentinel at "+addr+" failed cluster-secret authentication and cannot vote.").
-			advise("If it belongs to this sentinel cluster", cliCommand(addr, "SENTINEL CONFIG SET cluster-secret SECRET"))
+			instruct("If it belongs to this sentinel cluster", cliCommand(addr, "SENTINEL CONFIG SET cluster-secret SECRET"))
 	}
 	if ck.f.Contested {
 		ck.report(KindContested, "", "Another sentinel cluster also monitors "+ck.f.Name+" and may fail it over independently.").
-			advise("A sentinel can belong to only one cluster: run a separate sentinel for each replica set. To list this cluster's members", ck.sentinelCommand("RAFT STATUS")).Code = NoQuorum
+			advise("A sentinel can belong to only one cluster: run a separate sentinel for each replica set. To list this cluster's members", reads(ck.sentinelCommand("RAFT STATUS"))).Code = NoQuorum
 	}
 }
 
@@ -82,7 +82,10 @@ func sentinelSubject(s *topology.Sentinel) string {
 
 // checkSentinel runs the per-sentinel checks.
 func (ck *checker) checkSentinel(s *topology.Sentinel) {
-	subject := sentinelSubject(s)
+	subject, retire := sentinelSubject(s), " Only if it is permanently gone, remove it with SENTINEL RESET "+ck.name()+"."
+	if _, listed := ck.f.Config.Roster.Find(topology.RoleSentinel, s.Addr); listed {
+		retire = " If its host is lost, replace that in vedette.yaml."
+	}
 	switch {
 	case s.OtherDeployment:
 		ck.report(KindForeignSentinel, s.Addr, subject+" belongs to another deployment, which also has a master named "+ck.f.Name+". It is ignored.").
@@ -98,13 +101,13 @@ func (ck *checker) checkSentinel(s *topology.Sentinel) {
 		ck.report(KindSentinelTLSMismatch, s.Addr, subject+" is unreachable: "+s.Language+".").
 			advise("TLS between sentinels requires tls-replication yes and tls-port. Set both on all sentinels, or on none.")
 	case s.Refused && !s.Up:
-		ck.report(KindSentinelRefused, s.Addr, subject+" is not running: connection refused.").advise("Start it. If it is permanently gone, remove it", ck.sentinelCommand("RESET %s", ck.name()))
+		ck.report(KindSentinelRefused, s.Addr, subject+" is not running: connection refused.").advise("Start it." + retire)
 	case s.Down || s.Asked && s.Answer != "" && !s.Up:
 		text := subject + " is not responding."
 		if s.Silent >= topology.UnresponsiveAfter {
 			text = fmt.Sprintf("%s has not responded for %s.", subject, human.Duration(s.Silent))
 		}
-		ck.report(KindSentinelUnresponsive, s.Addr, text).advise("Check its host and network. If it is permanently gone, remove it", ck.sentinelCommand("RESET %s", ck.name()))
+		ck.report(KindSentinelUnresponsive, s.Addr, text).advise("Check its host and network." + retire)
 	case s.NonVoter && ck.f.Undecided.Code == "" && ck.f.Voters() < faultTolerantVoters:
 		ck.reportNotJoined(s, subject).impact("Until it has, a failover needs every other sentinel.")
 	case s.Joining:
@@ -167,11 +170,11 @@ func (ck *checker) reportPeerRejection(s *topology.Sentinel) {
 	f := ck.report(KindSentinelDeniesPeer, s.Addr, fmt.Sprintf("The sentinel %s denies access to this sentinel: %s.", s.Addr, strings.TrimRight(s.Refusal, ".")))
 	switch {
 	case strings.Contains(s.Refusal, "cluster-secret"):
-		f.advise("Set the peers' secret on this sentinel", ck.sentinelCommand("CONFIG SET cluster-secret SECRET"))
+		f.instruct("Set the peers' secret on this sentinel", ck.sentinelCommand("CONFIG SET cluster-secret SECRET"))
 	case strings.HasPrefix(s.Refusal, "NOPERM"):
-		f.advise("Grant the permission to this sentinel's ACL user", cliCommand(s.Addr, "ACL SETUSER USER +sentinel"))
+		f.instruct("Grant the permission to this sentinel's ACL user", cliCommand(s.Addr, "ACL SETUSER USER +sentinel"))
 	default:
-		f.advise("Correct the password that this sentinel sends", ck.sentinelCommand("CONFIG SET sentinel-pass PASSWORD"))
+		f.instruct("Correct the password that this sentinel sends", ck.sentinelCommand("CONFIG SET sentinel-pass PASSWORD"))
 	}
 }
 
@@ -191,5 +194,5 @@ func (ck *checker) reportStandby() {
 		found.advise("Retry in a few seconds.")
 		return
 	}
-	found.advise("To join that cluster, restart with an empty directory and the same master name. Otherwise", ck.sentinelCommand("REMOVE %s", ck.name()))
+	found.instruct("To join that cluster, restart with an empty directory and the same master name. Otherwise", ck.sentinelCommand("REMOVE %s", ck.name()))
 }

@@ -49,7 +49,7 @@ func (ck *checker) checkInfo(s *topology.Server, subject string) {
 	ck.checkFiles(s.Addr, subject, i.FileFaults, i.SaveFailed)
 	if i.ClientsMax > 0 && float64(i.Clients) >= nearLimitRatio*float64(i.ClientsMax) {
 		f := ck.report(KindClientsFull, s.Addr, fmt.Sprintf("%s has %d clients, and maxclients is %d.", subject, i.Clients, i.ClientsMax))
-		raise := ck.setCommand(s.Addr, "maxclients", fmt.Sprint(max(100, 2*i.ClientsMax, 2*i.Clients)))
+		raise := ck.raise(s.Addr, "maxclients", fmt.Sprint(max(100, 2*i.ClientsMax, 2*i.Clients)))
 		if text := topClientText(i); text != "" {
 			f.Cause += " " + text
 			f.cite(fmt.Sprintf("%s has %d connections, of which %d are idle", i.TopClient.Host, i.TopClient.Connections, i.TopClient.Idle)).
@@ -62,7 +62,7 @@ func (ck *checker) checkInfo(s *topology.Server, subject string) {
 	}
 	if i.FailoverStage() != "" {
 		ck.report(KindHandover, s.Addr, fmt.Sprintf("%s is executing a FAILOVER command: %s.", subject, i.FailoverStage())).impact("Writes are blocked.").
-			advise("If it does not complete", cliCommand(s.Addr, "FAILOVER ABORT"))
+			instruct("If it does not complete", cliCommand(s.Addr, "FAILOVER ABORT"))
 	}
 	if i.Paused > topology.UnresponsiveAfter && i.FailoverStage() == "" && ck.f.Running == nil {
 		impact := "Writes are blocked."
@@ -70,7 +70,7 @@ func (ck *checker) checkInfo(s *topology.Server, subject string) {
 			impact = "All commands are blocked."
 		}
 		ck.report(KindClientPause, s.Addr, fmt.Sprintf("CLIENT PAUSE is in effect on %s for another %s.", human.LowerFirst(subject), human.Duration(i.Paused))).impact(impact).
-			advise("To end the pause", cliCommand(s.Addr, "CLIENT UNPAUSE"))
+			advise("To end the pause", repairs(cliCommand(s.Addr, "CLIENT UNPAUSE")))
 	}
 	if i.Cluster && ck.f.Cluster == "" && s.Addr == ck.f.Master.Addr {
 		ck.reportUnsupervised(s, subject, i.Supervised)
@@ -89,11 +89,11 @@ func (ck *checker) reportUnsupervised(s *topology.Server, subject string, superv
 	f, remove := ck.report(KindUnsupervisedCluster, s.Addr, subject+" is a node of a Redis Cluster."), ck.sentinelCommand("REMOVE %s", ck.name())
 	if supervised {
 		f.impact("It is in supervised mode, but is not yet a shard under this name: neither its cluster nor these sentinels will fail it over.").
-			advise("If this persists, it is supervised under another name or by other sentinels. If those are permanently gone, as after SENTINEL RAFT TAKEOVER, "+
+			instruct("If this persists, it is supervised under another name or by other sentinels. If those are permanently gone, as after SENTINEL RAFT TAKEOVER, "+
 				"remove all its names here, run vedette cluster free, and monitor it again. In either case", remove)
 	} else {
 		f.impact("The cluster handles its own failovers until the sentinels supervise it.").
-			advise("Supervision starts when all masters are reachable Vedette servers and no slot is migrating; the Raft leader reports what prevents it. To stop monitoring it", remove)
+			instruct("Supervision starts when all masters are reachable Vedette servers and no slot is migrating; the Raft leader reports what prevents it. To stop monitoring it", remove)
 	}
 	if ck.f.NotLed != "" {
 		f.impact("Supervision could not start: " + ck.f.NotLed + ".")
@@ -116,7 +116,7 @@ func (ck *checker) checkPasswordChanged(s *topology.Server, subject string) {
 		f.impact("The same applies to replicas with an outdated masterauth.")
 		advice = "Run CONFIG SET masterauth PASSWORD on the replicas. " + advice
 	}
-	f.advise(advice, ck.broadcastCommands("SENTINEL SET "+ck.name()+" auth-pass PASSWORD")...)
+	f.instruct(advice, ck.broadcastCommands("SENTINEL SET "+ck.name()+" auth-pass PASSWORD")...)
 }
 
 // checkCertExpiry adds a hint 30 days before a TLS certificate expires, and escalates to Degraded in
@@ -147,7 +147,7 @@ func (ck *checker) reportClockSkew(addr, subject string, skew time.Duration) {
 		reference = "that of " + ck.f.Via
 	}
 	ck.report(KindClockSkew, addr, fmt.Sprintf("The clock of %s is %s %s %s.", addr, human.Duration(skew), direction, reference)).
-		impact("Log timestamps and key expiration are wrong on one of the hosts.").advise("Check time synchronization on both hosts", "timedatectl status")
+		impact("Log timestamps and key expiration are wrong on one of the hosts.").advise("Check time synchronization on both hosts", inspect(addr, "timedatectl status"))
 }
 
 // checkTrends reports recurring problems, detected from the growth of INFO counters.
@@ -173,20 +173,19 @@ func (ck *checker) checkErrorCounters(s *topology.Server, subject string) {
 	// A server that is still near maxclients gets the clients-full finding instead.
 	if i := &s.Info; t.Rejected > 0 && float64(i.Clients) < nearLimitRatio*float64(i.ClientsMax) {
 		ck.report(KindConnectionsRejected, s.Addr, fmt.Sprintf("%s has rejected %s in the last few minutes.", subject, plural.Count(int(t.Rejected), "connection"))).
-			advise("Raise maxclients, or look for clients that connect too often", ck.setCommand(s.Addr, "maxclients", fmt.Sprint(max(10000, 2*s.Info.ClientsMax))))
+			advise("Raise maxclients, or look for clients that connect too often", ck.raise(s.Addr, "maxclients", fmt.Sprint(max(10000, 2*s.Info.ClientsMax))))
 	}
 	if t.OOM >= oomErrorsWarn && s.Role != "slave" && !ck.has(s.Addr, KindMemoryFull) {
-		ck.dropKinds(s.Addr, KindMemorySoon)
 		ck.report(KindMemoryFull, s.Addr, subject+" rejects commands with OOM: it cannot free enough memory within maxmemory.").
 			advise(raiseMaxmemory(ck, "Raise the limit", s.Addr, max(s.Info.MemoryMax, s.Info.Memory)))
 	}
 	if t.Cuts >= bufferDisconnectsWarn && t.FullSyncs < int64(syncsWarn) {
 		ck.report(KindSlowReaders, s.Addr, fmt.Sprintf("%s has disconnected %d slow clients in the last few minutes for exceeding the output buffer limit.", subject, t.Cuts)).
-			advise("Its log file lists them. To raise the limit", ck.setCommand(s.Addr, "client-output-buffer-limit", "pubsub 256mb 64mb 60"))
+			advise("Its log file lists them. To raise the limit", ck.raise(s.Addr, "client-output-buffer-limit", "pubsub 256mb 64mb 60"))
 	}
 	if t.Misled >= readOnlyErrorsWarn && s.Role == "slave" {
 		ck.report(KindWritesToReplica, s.Addr, fmt.Sprintf("Clients are writing to %s: %d READONLY errors in the last minute.", human.LowerFirst(subject), t.Misled)).
-			advise("Clients must get the master's address from the sentinels", ck.sentinelCommand("GET-MASTER-ADDR-BY-NAME %s", ck.name()))
+			advise("Clients must get the master's address from the sentinels", reads(ck.sentinelCommand("GET-MASTER-ADDR-BY-NAME %s", ck.name())))
 	}
 }
 
@@ -218,7 +217,7 @@ func (ck *checker) checkDiskSpace(s *topology.Server, subject string) {
 		if i.AOFSize == 0 {
 			f.Health = Healthy // it may never save, and the estimate ignores compression
 		} else if f.impact("Once a rewrite no longer fits, the AOF grows until writes fail."); i.DiskFree > snapshotSize(i) && i.AOFSize > snapshotSize(i)/2*3 {
-			f.advise("Free disk space, or enlarge the disk. Meanwhile, shrink the AOF", cliCommand(s.Addr, "BGREWRITEAOF"))
+			f.advise("Free disk space, or enlarge the disk. Meanwhile, shrink the AOF", repairs(cliCommand(s.Addr, "BGREWRITEAOF")))
 		}
 	}
 }
@@ -245,14 +244,14 @@ func (ck *checker) reportMinReplicas(s *topology.Server, subject string) {
 	for i := range ck.f.Replicas {
 		if r := &ck.f.Replicas[i]; r.Role == "slave" && r.Follows != "" && r.Follows != s.Addr {
 			ck.report(KindWrongMaster, r.Addr, fmt.Sprintf("The replica %s replicates from %s, which is not the master.", r.Addr, r.Follows)).impact(text).
-				advise("Point it to the master, which replaces any data that the master lacks", ck.repointCommands(r.Addr)...)
+				instruct("Point it to the master, which replaces any data that the master lacks", ck.repointCommands(r.Addr)...)
 			return
 		}
 	}
 	online := int64(cmp.Or(len(s.Info.Acks), len(ck.f.Replicas)))
 	lowered := max(0, min(s.Info.GoodReplicas, online-1)) // vedette config set refuses a value that needs every replica
 	ck.report(KindFewReplicas, s.Addr, subject+" rejects writes with NOREPLICAS: "+detail).
-		advise("Start a replica. Meanwhile, to accept writes with less redundancy", ck.setCommand(s.Addr, "min-replicas-to-write", fmt.Sprint(lowered)))
+		instruct("Start a replica. Meanwhile, to accept writes with less redundancy", ck.setCommand(s.Addr, "min-replicas-to-write", fmt.Sprint(lowered)))
 }
 
 // checkAuthFailures reports repeated authentication failures on a server. They may be the only sign of
@@ -270,18 +269,18 @@ func (ck *checker) checkAuthFailures(s *topology.Server, subject string) {
 	}
 	if from == "" {
 		ck.report(KindAuthFailures, s.Addr, fmt.Sprintf("%s reports repeated authentication failures: %d in the last minute.", subject, s.Trend.BadLogins)).
-			advise("The source is an application, or a new replica with a wrong masterauth. To find its address", cliCommand(s.Addr, "ACL LOG 1"))
+			advise("The source is an application, or a new replica with a wrong masterauth. To find its address", query(s.Addr, "ACL LOG 1"))
 		return
 	}
 	f := ck.report(KindAuthFailures, s.Addr, fmt.Sprintf("%s reports repeated authentication failures from %s: %d in the last minute.", subject, from, s.Trend.BadLogins))
 	hasSentinel, hasServer := ck.rolesOnHost(from)
 	switch {
 	case hasSentinel && hasServer:
-		f.advise("An application, new replica or sentinel on that host has a wrong or missing password. To find the user", cliCommand(s.Addr, "ACL LOG 1"))
+		f.advise("An application, new replica or sentinel on that host has a wrong or missing password. To find the user", query(s.Addr, "ACL LOG 1"))
 	case hasServer:
-		f.advise("A sentinel or application on that host has a wrong or missing password. For a sentinel", cliCommand(net.JoinHostPort(from, ck.sentinelPort()), "SENTINEL SET "+ck.name()+" auth-pass PASSWORD"))
+		f.instruct("A sentinel or application on that host has a wrong or missing password. For a sentinel", cliCommand(net.JoinHostPort(from, ck.sentinelPort()), "SENTINEL SET "+ck.name()+" auth-pass PASSWORD"))
 	default:
-		f.advise("A new replica or application on that host has a wrong or missing password. For a replica", cliCommand(net.JoinHostPort(from, portOf(s.Addr)), "CONFIG SET masterauth PASSWORD"))
+		f.instruct("A new replica or application on that host has a wrong or missing password. For a replica", cliCommand(net.JoinHostPort(from, portOf(s.Addr)), "CONFIG SET masterauth PASSWORD"))
 	}
 }
 
@@ -349,14 +348,14 @@ func (ck *checker) checkReplication(s *topology.Server, subject string) {
 		ck.reportDiverged(s, subject)
 	}
 	if s.Info.Writable {
-		ck.report(KindWritableReplica, s.Addr, subject+" accepts client writes, which never reach the master.").advise("If this is not intended", ck.setCommand(s.Addr, "replica-read-only", "yes"))
+		ck.report(KindWritableReplica, s.Addr, subject+" accepts client writes, which never reach the master.").instruct("If this is not intended", ck.setCommand(s.Addr, "replica-read-only", "yes"))
 	}
 }
 
 // reportWrongMaster reports a replica that was pointed to a server outside the replica set.
 func (ck *checker) reportWrongMaster(s *topology.Server, subject string) {
 	f := ck.report(KindWrongMaster, s.Addr, fmt.Sprintf("%s replicates from %s, which is not the master.", subject, s.Follows)).
-		advise("If this is intended, remove it with SENTINEL RESET "+ck.name()+". Otherwise, move it back now"+replacesData, ck.repointCommands(s.Addr)...)
+		instruct("If this is intended, remove it with SENTINEL RESET "+ck.name()+". Otherwise, move it back now"+replacesData, ck.repointCommands(s.Addr)...)
 	if s.BackIn > 0 {
 		f.impact("The sentinels will point it back to the master in " + human.Duration(s.BackIn) + ".")
 	}
@@ -383,12 +382,12 @@ func (ck *checker) checkMasterCert(s *topology.Server, subject string) bool {
 		if f.About == ck.f.Master.Addr && f.Is(KindCertificateSoon, KindCertificate) {
 			f.reclassify(KindCertificate)
 			f.impact(text)
-			ck.explainedBy[s.Addr] = f
+			f.covers = append(f.covers, s.Addr)
 			return true
 		}
 	}
 	f := ck.reportCertError(ck.f.Master.Addr, "The master "+ck.f.Master.Addr, s.Info.LinkError)
-	ck.explainedBy[s.Addr] = f
+	f.covers = append(f.covers, s.Addr)
 	f.Cause = fmt.Sprintf("%s cannot verify the master %s: %s.", subject, ck.f.Master.Addr, strings.TrimRight(s.Info.LinkError, "."))
 	return true
 }
@@ -415,25 +414,25 @@ func (ck *checker) reportLinkDown(s *topology.Server, subject string) {
 		since = " for " + human.Duration(s.LinkDown) + "."
 	}
 	f := ck.report(KindLinkDown, s.Addr, subject+" has been disconnected from its master"+since)
-	if since == "." {
+	if f.peer = ck.f.Master.Addr; since == "." {
 		f.Cause = subject + " is disconnected from its master."
 	}
 	switch reason := s.Info.LinkError; {
 	case isCredentialError(reason):
 		f.reclassify(KindMasterAuth)
 		f.Cause = fmt.Sprintf("%s cannot authenticate with its master: masterauth is wrong or missing (%s).", subject, reason)
-		f.advise("Set the master's password on the replica", ck.masterAuthCommand(s.Addr))
+		f.instruct("Set the master's password on the replica", ck.masterAuthCommand(s.Addr))
 	case strings.Contains(reason, info.SyncPostponed):
 		f.impact("It keeps falling behind, so the master postpones its next full sync. Writes do not wait for it.").
 			advise("Check the replica's load and the bandwidth of its link to the master.")
 	case reason == "" && ck.f.Master.Trend.BadLogins >= authFailuresWarn:
 		f.reclassify(KindMasterAuth)
 		f.Cause = subject + " cannot authenticate with its master, which reports repeated authentication failures: masterauth is wrong or missing."
-		f.advise("Set the master's password on the replica", ck.masterAuthCommand(s.Addr))
+		f.instruct("Set the master's password on the replica", ck.masterAuthCommand(s.Addr))
 	case reason != "":
 		f.Cause += " Reason: " + strings.TrimRight(reason, ".") + "."
 		f.advise("Check the network between them, and the replica's log file.")
 	default:
-		f.advise("Check its log file. If authentication is failing", ck.masterAuthCommand(s.Addr))
+		f.advise("Check the network between them, and the replica's log file, also for a rejected masterauth.")
 	}
 }

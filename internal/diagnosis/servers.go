@@ -52,21 +52,21 @@ func (ck *checker) checkErrors(s *topology.Server, subject string) *Finding {
 		f := ck.report(KindRefused, s.Addr, subject+" is not running: connection refused.").advise("Start it.")
 		return ck.addCountdown(f, s, "unreachable")
 	case "busy":
-		kill := "SCRIPT KILL"
+		kind := "SCRIPT"
 		if strings.Contains(text, "FUNCTION KILL") {
-			kill = "FUNCTION KILL"
+			kind = "FUNCTION"
 		}
 		lastResort := "only SHUTDOWN NOSAVE stops it"
 		if s.Addr == ck.f.Master.Addr {
 			lastResort += ", which triggers a failover"
 		}
 		return ck.report(KindBusy, s.Addr, subject+" is blocked by a long-running script.").
-			advise("Kill the script. If the reply is UNKILLABLE, it has already written data and "+lastResort, cliCommand(s.Addr, kill))
+			advise("Kill the script. If the reply is UNKILLABLE, it has already written data and "+lastResort, repairs(cliCommand(s.Addr, kind+" KILL")))
 	case "denied":
 		return ck.reportAccessDenied(s, subject)
 	case "renamed_command":
 		return ck.report(KindRenamedCommand, s.Addr, subject+" does not recognize PING or INFO: the command has been renamed.").
-			advise("Configure the new name on the sentinels", ck.sentinelCommand("SET %s rename-command PING NAME", ck.name()))
+			instruct("Configure the new name on the sentinels", ck.sentinelCommand("SET %s rename-command PING NAME", ck.name()))
 	case "unresolved":
 		return ck.report(KindUnresolved, s.Addr, subject+" is unreachable: its host name does not resolve.").
 			advise("Check DNS or /etc/hosts on the sentinels' hosts.")
@@ -84,10 +84,10 @@ func (ck *checker) checkErrors(s *topology.Server, subject string) *Finding {
 		return ck.reportWrongPort(s, subject+" is not a data server: another service is listening on this port.")
 	case strings.Contains(text, "max number of clients"):
 		return ck.report(KindClientsFull, s.Addr, subject+" accepts no more connections: maxclients is reached.").
-			advise("Stop unneeded clients, then raise the limit", ck.setCommand(s.Addr, "maxclients", fmt.Sprint(max(10000, 2*s.Info.ClientsMax))))
+			advise("Stop unneeded clients, then raise the limit", ck.raise(s.Addr, "maxclients", fmt.Sprint(max(10000, 2*s.Info.ClientsMax))))
 	case strings.HasPrefix(text, "DENIED"):
 		return ck.report(KindProtectedMode, s.Addr, subject+" rejects remote connections: protected-mode is on, and no password is set.").
-			advise("Run on its host", cliCommand("127.0.0.1:"+portOf(s.Addr), "CONFIG SET protected-mode no"))
+			instruct("Set a password. Or, if its network is trusted, run on its host", cliCommand("127.0.0.1:"+portOf(s.Addr), "CONFIG SET protected-mode no"))
 	case strings.Contains(text, "TLS"):
 		return ck.report(KindTLSMismatch, s.Addr, subject+" is unreachable: "+text+".").
 			advise("Enable TLS on both sides or neither: check tls-replication in sentinel.conf, and tls-port or port on the server.")
@@ -102,9 +102,9 @@ func (ck *checker) checkErrors(s *topology.Server, subject string) *Finding {
 func (ck *checker) reportWrongPort(s *topology.Server, cause string) *Finding {
 	f := ck.report(KindWrongPort, s.Addr, cause)
 	if s.Addr != ck.f.Master.Addr {
-		return f.advise("Remove it", ck.sentinelCommand("RESET %s", ck.name()))
+		return f.instruct("If the server is permanently gone, remove it", ck.sentinelCommand("RESET %s", ck.name()))
 	}
-	return f.advise("Monitor the correct address", ck.remonitorCommands()...)
+	return f.instruct("Monitor the correct address", ck.remonitorCommands()...)
 }
 
 // remonitorCommands returns the shell commands that monitor the replica set at a different address.
@@ -121,16 +121,16 @@ func (ck *checker) reportAccessDenied(s *topology.Server, subject string) *Findi
 	if strings.HasPrefix(s.Text, "NOPERM") {
 		f := ck.report(KindPermission, s.Addr, fmt.Sprintf("%s denies a permission to the sentinels' ACL user: %s.", subject, strings.TrimRight(s.Text, ".")))
 		if user, command := parseNoPerm(s.Text); command != "" {
-			return f.advise("Grant the permission", cliCommand(s.Addr, "ACL SETUSER "+shellquote.Quote(user)+" "+shellquote.Quote("+"+command)))
+			return f.instruct("Grant the permission", cliCommand(s.Addr, "ACL SETUSER "+shellquote.Quote(user)+" "+shellquote.Quote("+"+command)))
 		}
-		return f.advise("To find the denied command", cliCommand(s.Addr, "ACL LOG 1"))
+		return f.advise("To find the denied command", query(s.Addr, "ACL LOG 1"))
 	}
 	cause := subject + " rejects the sentinels' credentials."
 	if strings.HasPrefix(s.Text, "NOAUTH") {
 		cause = subject + " requires a password, but the sentinels have none configured."
 	}
 	return ck.report(KindPassword, s.Addr, cause).
-		advise(ck.passwordAdvice(s), ck.broadcastCommands("SENTINEL SET "+ck.name()+" auth-pass PASSWORD")...)
+		instruct(ck.passwordAdvice(s), ck.broadcastCommands("SENTINEL SET "+ck.name()+" auth-pass PASSWORD")...)
 }
 
 // passwordAdvice introduces the command that sets auth-pass. One auth-pass serves the whole replica
@@ -202,7 +202,7 @@ func (ck *checker) checkRole(s *topology.Server, subject string) *Finding {
 		return reportPromotedWithoutMajority(ck, s, subject)
 	case s.Raised > 0:
 		return ck.report(KindManuallyPromoted, s.Addr, fmt.Sprintf("%s was promoted manually. It will be demoted in %s, and writes made to it will be lost.", subject, human.Duration(s.Raised))).
-			advise("To make it the master of the replica set", ck.toolCommand("failover", "--to", s.Addr))
+			instruct("To make it the master of the replica set", ck.toolCommand("failover", "--to", s.Addr))
 	case s.Trouble == "empty":
 		return ck.report(KindEmptyRestart, s.Addr, subject+" restarted with an empty dataset.").advise("Start any server that still has the data. " + ck.keepMasterAdvice())
 	case s.Trouble == "stale":
@@ -227,12 +227,12 @@ func (ck *checker) reportUnresponsive(s *topology.Server, subject string) *Findi
 		since = " for " + human.Duration(s.Silent)
 	}
 	f := ck.report(KindUnresponsive, s.Addr, subject+" has not responded"+since+".")
-	if since == "" {
+	if f.brief = !s.Down && s.Silent < overdueAsSymptom; since == "" {
 		f.Cause = subject + " is not responding."
 	}
 	if d := &ck.f.Detection; s.Addr == ck.f.Master.Addr && d.Command != "" {
 		f.Cause += " It is busy with the command " + strings.ToUpper(d.Command) + "."
-		return ck.addCountdown(f, s, "busy").advise("Once it responds, see which commands are slow", cliCommand(s.Addr, "SLOWLOG GET"))
+		return ck.addCountdown(f, s, "busy").advise("Once it responds, see which commands are slow", query(s.Addr, "SLOWLOG GET"))
 	}
 	return ck.addCountdown(f, s, "unresponsive").advise("Check its host and network.")
 }
@@ -281,7 +281,7 @@ func (ck *checker) reportDiskFault(s *topology.Server, subject string) *Finding 
 	case autoRetries:
 		return f.advise("Free disk space. The server recovers automatically.")
 	case hasSpace:
-		return f.advise("Check its log file and directory permissions, then retry the save", cliCommand(s.Addr, "BGSAVE"))
+		return f.advise("Check its log file and directory permissions, then retry the save", repairs(cliCommand(s.Addr, "BGSAVE")))
 	}
-	return f.advise("Free disk space, then retry the save", cliCommand(s.Addr, "BGSAVE"))
+	return f.advise("Free disk space, then retry the save", repairs(cliCommand(s.Addr, "BGSAVE")))
 }

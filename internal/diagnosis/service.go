@@ -61,7 +61,7 @@ func (ck *checker) checkService(s *topology.Server, subject string, unavailable 
 	if unavailable != nil && (!unavailable.Is(KindUnresponsive) || s.Down) {
 		return
 	}
-	before, paths := len(ck.found), len(ck.slowPaths)
+	before := len(ck.found)
 	ck.checkWritePause(s, subject)
 	ck.checkDiskLatency(s, subject)
 	if !ck.checkRequests(s, subject) {
@@ -75,12 +75,6 @@ func (ck *checker) checkService(s *topology.Server, subject string, unavailable 
 	if unavailable == nil {
 		ck.checkNewConnections(s, subject)
 		ck.checkPartialPartition(s, subject)
-	}
-	if len(ck.found) > before || len(ck.slowPaths) > paths {
-		ck.dropKinds(s.Addr, KindFlapping)
-		if s.Silent < overdueAsSymptom {
-			ck.dropKinds(s.Addr, KindUnresponsive)
-		}
 	}
 }
 
@@ -96,17 +90,12 @@ func (ck *checker) checkPartialPartition(s *topology.Server, subject string) {
 		slices.Sort(names)
 		ck.report(KindPartialPartition, s.Addr, fmt.Sprintf("%s responds to some sentinels, but not to %s.", subject, human.List(names))).
 			impact("Clients and replicas on those hosts may be unable to reach it, now or after a failover.").
-			advise("Check firewalls and routes between these hosts. For that sentinel's view", cliCommand(names[0], "SENTINEL WHY "+ck.name()))
+			advise("Check firewalls and routes between these hosts. For that sentinel's view", query(names[0], "SENTINEL WHY "+ck.name())).peer = names[0]
 	}
 }
 
 // overdueAsSymptom is how long a reply from a slow server may be overdue without a finding of its own.
 const overdueAsSymptom = 5 * time.Second
-
-// dropKinds removes the findings of the given kinds about addr.
-func (ck *checker) dropKinds(addr string, kinds ...Kind) {
-	ck.found = slices.DeleteFunc(ck.found, func(f *Finding) bool { return f.About == addr && f.Is(kinds...) })
-}
 
 // has reports whether there is a finding of one of the kinds about addr that affects the health status.
 func (ck *checker) has(addr string, kinds ...Kind) bool {
@@ -134,9 +123,8 @@ func (ck *checker) checkWritePause(s *topology.Server, subject string) {
 		2*len(ck.sightings(s, func(v *topology.Service) bool { return v.LinkBlocked })) <= len(ck.f.Sentinels) {
 		return
 	}
-	ck.dropKinds(s.Addr, KindUnresponsive)
 	ck.report(KindClientPause, s.Addr, subject+" serves reads but blocks the sentinels' PUBLISH: CLIENT PAUSE WRITE seems to be in effect.").
-		impact("Writes are blocked.").advise("To end the pause", cliCommand(s.Addr, "CLIENT UNPAUSE"))
+		impact("Writes are blocked.").advise("To end the pause", repairs(cliCommand(s.Addr, "CLIENT UNPAUSE")))
 }
 
 const diskAdvice = "Check the disk and other I/O on it (iostat -x 1, dmesg)."
@@ -161,7 +149,7 @@ func (ck *checker) checkDiskLatency(s *topology.Server, subject string) {
 // adviseLeaving sets the advice for a fault of the host of s. For a master it offers a failover.
 func (ck *checker) adviseLeaving(f *Finding, s *topology.Server, advice string) {
 	if f.advise(advice); s.Addr == ck.f.Master.Addr && ck.f.Next != "" {
-		f.advise(advice+" To move the clients to a replica", ck.toolCommand("failover"))
+		f.advise(advice+" To move the clients to a replica", repairs(ck.toolCommand("failover")))
 	}
 }
 
@@ -218,7 +206,7 @@ func (ck *checker) checkLatency(s *topology.Server, subject string) {
 	}
 	ck.report(KindSlow, s.Addr, fmt.Sprintf("%s is slow: PING repeatedly takes %s.", subject, delaysText(slow[0].SlowReplies))).
 		impact(clientImpact(s, "Clients see the same latency.")).impact(ck.seenBy(slow)).
-		advise("The cause is unknown. Check the load on its host, the network, and whether CLIENT PAUSE is in use. To look for slow commands", cliCommand(s.Addr, "SLOWLOG GET 5"))
+		advise("The cause is unknown. Check the load on its host, the network, and whether CLIENT PAUSE is in use. To look for slow commands", query(s.Addr, "SLOWLOG GET 5"))
 }
 
 // checkNetwork reports all slow paths in one finding, and names the host that they have in common.
@@ -245,7 +233,7 @@ func (ck *checker) checkNetwork() {
 		fault = "is congested or has high latency"
 	}
 	where, about := "between "+cmp.Or(first.from, "this sentinel")+" and "+first.to, first.to
-	if host, ok := commonHost(paths); ok {
+	if host, ok := comminspect(paths); ok {
 		where, about = "of the host "+host, ck.mainProcessOn(host)
 	}
 	var affected []string
@@ -254,11 +242,11 @@ func (ck *checker) checkNetwork() {
 	}
 	ck.report(KindNetwork, about, fmt.Sprintf("The network %s %s: PING repeatedly takes %s.", where, fault, delaysText(first.delays))).
 		impact("Replies from " + human.List(slices.Compact(slices.Sorted(slices.Values(affected)))) + " are delayed.").
-		advise("Check the interfaces and the path for drops and saturation (ip -s link, mtr).")
+		advise("Check the interfaces and the path for drops and saturation (ip -s link, mtr).").covers = affected
 }
 
 // commonHost returns the only host that is an end of every path.
-func commonHost(paths []slowPath) (host string, ok bool) {
+func comminspect(paths []slowPath) (host string, ok bool) {
 	ends := slices.Compact([]string{hostOf(paths[0].from), hostOf(paths[0].to)})
 	ends = slices.DeleteFunc(ends, func(host string) bool {
 		return slices.ContainsFunc(paths, func(p slowPath) bool { return hostOf(p.from) != host && hostOf(p.to) != host })

@@ -3,8 +3,8 @@ package diagnosis
 import (
 	"cmp"
 	"fmt"
-	"net"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/text/human"
@@ -21,7 +21,8 @@ func (ck *checker) checkReplicaSet() {
 		return
 	}
 	ck.checkSentinels()
-	partitioned := ck.checkPartitioned()
+	unreliable := ck.checkPartitioned()
+	partitioned := unreliable != nil
 	m := &ck.f.Master
 	subject := "The master " + m.Addr
 	if m.OtherSet != "" {
@@ -30,7 +31,7 @@ func (ck *checker) checkReplicaSet() {
 	found := ck.checkAvailability(m, subject)
 	faulty := found != nil
 	if partitioned && faulty { // a partitioned sentinel's view is unreliable
-		ck.drop(m.Addr)
+		unreliable.covers = append(unreliable.covers, m.Addr)
 		found, faulty = nil, false
 	}
 	switch {
@@ -52,13 +53,13 @@ func (ck *checker) checkReplicaSet() {
 		}
 		ck.checkService(r, subject, unavailable)
 		if partitioned && !r.Up {
-			ck.drop(r.Addr)
+			unreliable.covers = append(unreliable.covers, r.Addr)
 		}
 	}
 	if partitioned {
 		return
 	}
-	ck.mergeByHost()
+	ck.checkHosts()
 	ck.checkReplicaAddresses()
 	ck.checkNetwork()
 	ck.checkProxies()
@@ -74,7 +75,8 @@ func (ck *checker) checkReplicaSet() {
 	ck.checkReadiness()
 	ck.checkAllAuthFailures()
 	ck.checkReports()
-	ck.correlate()
+	ck.checkOwnClock()
+	checkVersions(ck)
 	ck.checkToolAccess()
 	ck.checkStability()
 	ck.checkConfig()
@@ -109,21 +111,15 @@ func (ck *checker) reportTwoNames(m *topology.Server) *topology.Server {
 	newer := cmp.Or(m.Newer, names[1])
 	ck.report(KindTwoNames, m.Addr, fmt.Sprintf("%s is the master of two replica sets, %s and %s: the same servers are monitored under two names.", m.Addr, names[0], names[1])).
 		impact("Each name is failed over independently.").
-		advise("Remove the name that clients do not use. If that is "+newer, ck.sentinelCommand("REMOVE %s", shellquote.Quote(newer)))
+		instruct("Remove the name that clients do not use. If that is "+newer, ck.sentinelCommand("REMOVE %s", shellquote.Quote(newer)))
 	return &stripped
 }
 
-// drop removes all findings about addr.
-func (ck *checker) drop(addr string) {
-	ck.found = slices.DeleteFunc(ck.found, func(f *Finding) bool { return f.About == addr })
-}
-
-// checkPartitioned reports whether the reporting sentinel is too isolated for its view to be trusted.
-// If so, a finding about that replaces the findings about its peers.
-func (ck *checker) checkPartitioned() bool {
+// checkPartitioned returns the finding that says why the view of the reporting sentinel cannot be trusted, or nil.
+func (ck *checker) checkPartitioned() *Finding {
 	f := ck.f
 	if f.Undecided.Code != topology.NoMajority && f.Undecided.Code != topology.Behind {
-		return false
+		return nil
 	}
 	self, refused, unresponsive := "", []string{}, []string{}
 	for i := range f.Sentinels {
@@ -131,8 +127,7 @@ func (ck *checker) checkPartitioned() bool {
 		case s.Self:
 			self = s.Addr
 			if s.Store != "" { // the disk fault is the root cause
-				ck.keepOnly(KindSentinelDisk)
-				return true
+				return ck.find(func(f *Finding) bool { return f.About == self && f.Is(KindSentinelDisk) })
 			}
 		// A peer that responds to this sentinel or to the command-line tool does not count as
 		// unreachable.
@@ -146,25 +141,18 @@ func (ck *checker) checkPartitioned() bool {
 	if f.Undecided.Code == topology.NoMajority && len(unresponsive) < len(f.Sentinels)/2+1 {
 		// The unreachable peers cannot form a majority without this sentinel either. reportNoQuorum
 		// covers that case.
-		return false
+		return nil
 	}
 	slices.Sort(unresponsive)
-	for _, addr := range slices.Concat(unresponsive, refused, []string{self}) {
-		ck.drop(addr)
-	}
 	subject := "This sentinel"
 	if self != "" {
 		subject += " (" + self + ")"
 	}
-	if f.Undecided.Code == topology.Behind && len(unresponsive) == 0 {
-		found := ck.report(KindPartitioned, self, subject+" has not caught up with the Raft log: it takes no action, and its view may be stale.")
-		found.advise("Query another sentinel, or retry in a few seconds.").Code = NoQuorum
-		return true
-	}
 	found := ck.report(KindPartitioned, self, subject+" is partitioned from its peers: it takes no action, and its view may be stale.")
-	if found.Code = NoQuorum; len(unresponsive) == 0 {
-		found.advise("Query another sentinel.")
-		return true
+	found.Code, found.covers = NoQuorum, slices.Concat(unresponsive, refused, []string{self})
+	if len(unresponsive) == 0 { // so it is only behind
+		found.Cause = subject + " has not caught up with the Raft log: it takes no action, and its view may be stale."
+		return found.advise("Query another sentinel, or retry in a few seconds.")
 	}
 	if f.Master.Down && f.Undecided.Code == topology.NoMajority {
 		// A takeover during a partition causes split brain, so one is advised only after a manual promotion.
@@ -173,33 +161,18 @@ func (ck *checker) checkPartitioned() bool {
 	} else {
 		found.impact("The other sentinels operate without it.")
 	}
-	found.advise("Query another sentinel from a host that can reach it", "vedette status --sentinel "+joinComma(unresponsive))
-	return true
-}
-
-func joinComma(addrs []string) (text string) {
-	for i, a := range addrs {
-		if i > 0 {
-			text += ","
-		}
-		text += a
-	}
-	return text
-}
-
-// keepOnly removes the findings of all other kinds.
-func (ck *checker) keepOnly(kind Kind) {
-	ck.found = slices.DeleteFunc(ck.found, func(f *Finding) bool { return !f.Is(kind) })
+	found.Cause = strings.Replace(found.Cause, "its peers:", "its peers, or "+human.List(unresponsive)+" are down:", 1)
+	return found.advise("Query another sentinel from a host that can reach it", reads("vedette status --sentinel "+shellquote.Quote(strings.Join(unresponsive, ","))))
 }
 
 // explainMasterDown extends found, the finding about a master that is down, with the progress of the
 // failover or what prevents it.
 func (ck *checker) explainMasterDown(found *Finding) {
 	f, m := ck.f, &ck.f.Master
-	baseAdvice, baseCommands, refused := found.Advice, found.Commands, found.Is(KindRefused)
+	refused := found.Is(KindRefused)
 	found.Health, found.Consequence = Down, ""
 	if found.Is(KindRefused, KindUnresponsive) {
-		found.reclassify(KindMasterDown)
+		found.escalate(KindMasterDown)
 	}
 	alive := ck.peersSeeingMaster()
 	switch {
@@ -220,18 +193,15 @@ func (ck *checker) explainMasterDown(found *Finding) {
 		if !refused {
 			advice += ", or check its host and network"
 		}
-		found.advise(advice+". If the address is wrong, correct it on each sentinel", ck.remonitorCommands()...)
+		found.instruct(advice+". If the address is wrong, correct it on each sentinel", ck.remonitorCommands()...)
 	case f.Undecided.Code != "":
-		found.impact("Failover is not possible: " + ck.noQuorumText()).advise(ck.noQuorumAdvice()).Code = NoQuorum
+		ck.adviseNoQuorum(found.impact("Failover is not possible: " + ck.noQuorumText())).Code = NoQuorum
 	case f.Held.Code != "":
-		advice, commands := ck.suppressedAdvice()
-		switch {
-		case advice == "":
-			advice, commands = baseAdvice, baseCommands
-		case refused && f.Held.Code == topology.NeverReached: // connection refused, so the network works
-			advice, commands = trimPeriods(baseAdvice)+". If the address is wrong, monitor the correct one", ck.remonitorCommands()
+		if found.impact("Failover has not started: " + ck.suppressedText() + "."); refused && f.Held.Code == topology.NeverReached { // so the network works
+			found.instruct("Start it. If the address is wrong, monitor the correct one", ck.remonitorCommands()...)
+		} else {
+			ck.adviseSuppressed(found)
 		}
-		found.impact("Failover has not started: "+ck.suppressedText()+".").advise(advice, commands...)
 		if f.Suppressed() {
 			found.Code = OnHold
 		}
@@ -244,15 +214,14 @@ func (ck *checker) explainMasterDown(found *Finding) {
 	case f.Votes < f.Quorum && len(alive) > 0 && found.Is(KindNoConnections):
 		found.impact("No failover is started, because " + human.List(alive) + " can still connect.").Health = Degraded
 	case f.Votes < f.Quorum && len(alive) > 0:
-		found.reclassify(KindMasterUnseen)
-		found.Health = Degraded
+		found.Kind, found.fault, found.Health = string(KindMasterUnseen), KindMasterUnseen, Degraded
 		found.Cause = fmt.Sprintf("The master %s is not responding to this sentinel, but responds to %s.", m.Addr, human.List(alive))
 		found.impact("No failover is started.").advise("Check the network between this sentinel and the master.")
 	case f.Votes < f.Quorum:
 		found.impact(fmt.Sprintf("Failover is not possible. Quorum: %d. Reporting down: %d.", f.Quorum, f.Votes)).
 			advise("Start the sentinels that are down.")
 	case f.LacksVoters():
-		found.impact("Failover is not possible: " + lacksVotersText(f)).advise(ck.noQuorumAdvice())
+		ck.adviseNoQuorum(found.impact("Failover is not possible: " + lacksVotersText(f)))
 	case f.Next == "":
 		ck.explainNoCandidate(found)
 	default:
@@ -272,17 +241,16 @@ func (ck *checker) peersSeeingMaster() (names []string) {
 
 // explainNoCandidate extends the finding about a failed master that has no eligible replica.
 func (ck *checker) explainNoCandidate(found *Finding) {
-	baseAdvice := found.Advice
 	found.Code = NoGoodReplica
 	if ck.f.Master.OutsideInSyncSet() {
 		ck.adviseAfterCrash(found.impact("No replica is known to have them all either."))
 		return
 	}
 	if len(ck.f.Replicas) == 0 {
-		found.impact("There is no replica to fail over to.").advise(baseAdvice)
+		found.impact("There is no replica to fail over to.")
 		return
 	}
-	found.impact("No replica is eligible for promotion.").advise(baseAdvice)
+	found.impact("No replica is eligible for promotion.")
 	if ck.f.Copies.OneCopy() {
 		found.impact("The latest writes have only one copy, so the sentinels wait for the server that has it.")
 	}
@@ -292,15 +260,10 @@ func (ck *checker) explainNoCandidate(found *Finding) {
 	if ck.f.CarelessIn > 0 {
 		found.impact("An unreachable server may have the data. Unless it returns within " + human.Duration(ck.f.CarelessIn) + ", a replica will be promoted without that data.")
 	}
-	found.advise(trimPeriods(baseAdvice)+". If its data is permanently lost, promote the best available replica", ck.toolCommand("failover", "--accept-data-loss"))
+	found.instruct(trimPeriods(found.remedy.text)+". If its data is permanently lost, promote the best available replica", ck.toolCommand("failover", "--accept-data-loss"))
 }
 
-func trimPeriods(text string) string {
-	for len(text) > 0 && text[len(text)-1] == '.' {
-		text = text[:len(text)-1]
-	}
-	return text
-}
+func trimPeriods(text string) string { return strings.TrimRight(text, ".") }
 
 func (ck *checker) progressText() string {
 	r := ck.f.Running
@@ -313,47 +276,43 @@ func (ck *checker) progressText() string {
 	return fmt.Sprintf("A replica is being selected: the failover began %s ago.", human.Duration(r.Since))
 }
 
-// mergeByHost combines the findings for a host on which all servers and sentinels are unresponsive.
-func (ck *checker) mergeByHost() {
-	unresponsive, reachable := map[string][]string{}, map[string]bool{}
-	note := func(addr string, up, down, refused bool) {
-		host, _, _ := net.SplitHostPort(addr)
-		if up && !down || refused {
-			reachable[host] = true
-		} else if down {
-			unresponsive[host] = append(unresponsive[host], addr)
-		}
-	}
-	servers := append([]topology.Server{ck.f.Master}, ck.f.Replicas...)
-	for i := range servers {
-		note(servers[i].Addr, servers[i].Up, servers[i].Down, servers[i].Trouble != "silent" && servers[i].Trouble != "")
-	}
-	for i := range ck.f.Sentinels {
-		s := &ck.f.Sentinels[i]
-		note(s.Addr, s.Up || s.Self, s.Down, s.Refused || s.Refusal != "" || s.Text != "")
-	}
-	for host, addrs := range unresponsive {
-		if len(addrs) < 2 || reachable[host] {
+// checkHosts turns the first finding about a host whose servers and sentinels are all silent into one about the host.
+func (ck *checker) checkHosts() {
+	all, _ := processesOf(ck.f)
+	for _, members := range groupBy(all, func(p process) string { return hostOf(p.addr) }) {
+		host, first := hostOf(members[0].addr), ck.findingFor(members[0].addr)
+		if len(members) < 2 || first == nil || !ck.isSilent(host) {
 			continue
 		}
-		first := ck.findingFor(addrs[0])
-		if first == nil {
-			continue
+		for _, p := range members {
+			first.covers = append(first.covers, p.addr)
 		}
-		if !first.Is(KindMasterDown) {
-			first.reclassify(KindHostDown)
-			first.unresponsive = addrs
-			first.Cause = hostDownText(host, addrs)
-			first.advise("Check the host and its network.")
-			if ck.citeStalledHandshakes(first, host) {
-				first.impact(stallingText).advise(badLinkAdvice)
-			}
-		} else {
+		if first.reclassify(KindHostDown); first.Health == Down {
+			first.escalate(KindMasterDown)
 			first.Cause = fmt.Sprintf("The host %s is unreachable, including the master %s.", host, ck.f.Master.Addr)
+			continue
 		}
-		for _, addr := range addrs[1:] {
-			ck.drop(addr)
+		first.Cause, first.brief = hostDownText(host, first.covers), false
+		if first.advise("Check the host and its network."); ck.citeStalledHandshakes(first, host) {
+			first.impact(stallingText).advise(badLinkAdvice)
 		}
+	}
+}
+
+// checkOwnClock blames the clock of the reporting sentinel's host if that of every other host appears skewed.
+func (ck *checker) checkOwnClock() {
+	var skewed []string
+	all, _ := processesOf(ck.f)
+	for _, p := range all {
+		if ck.has(p.addr, KindClockSkew) {
+			skewed = append(skewed, p.addr)
+		} else if p.server != nil && p.server.Info.Known() && hostOf(p.addr) != hostOf(ck.f.Via) {
+			return
+		}
+	}
+	if slices.ContainsFunc(skewed, func(addr string) bool { return hostOf(addr) != hostOf(skewed[0]) }) {
+		ck.report(KindClockSkew, ck.f.Via, sentinelSubject(&topology.Sentinel{Addr: ck.f.Via})+" has a clock that differs from all the others.").
+			impact("Its log timestamps are wrong.").advise("Check time synchronization on its host", inspect(ck.f.Via, "timedatectl status")).covers = skewed
 	}
 }
 
@@ -371,7 +330,7 @@ func (ck *checker) checkStability() {
 	f := ck.f
 	if f.Failovers >= repeatsWarn {
 		found := ck.report(KindRepeatedFailovers, "", fmt.Sprintf("%s has been failed over %d times within the last hour.", f.Name, f.Failovers)).
-			advise("vedette history shows the cause of each failover. Once it is fixed, clear this finding", ck.toolCommand("acknowledge"))
+			advise("Once their cause is fixed, vedette acknowledge clears this finding. To see the cause of each", reads(ck.toolCommand("history")))
 		if r := f.Last; r != nil && DescribeFailure(r.Trouble, r.Verdict) != "" {
 			found.impact("The last time, the master " + r.Old + " " + DescribeFailure(r.Trouble, r.Verdict) + ".")
 			ck.citeLogged(found, r.Old, f.At.Sub(r.EndedAt)+recentlyLogged)
@@ -379,7 +338,7 @@ func (ck *checker) checkStability() {
 	}
 	if r := f.Last; r != nil && r.Repeats >= repeatsWarn && r.New == "" && f.At.Sub(r.EndedAt) < 10*time.Minute && f.Master.Down {
 		ck.report(KindFailedAttempts, "", fmt.Sprintf("A failover was attempted %d times with the same outcome: %s.", r.Repeats+1, r.Outcome)).
-			advise("To see the steps of the last attempt", ck.toolCommand("history"))
+			advise("To see the steps of the last attempt", reads(ck.toolCommand("history")))
 	}
 	if n := len(f.Sentinels); n < 3 && n > 0 && f.Undecided.Code != topology.Forming {
 		text := fmt.Sprintf("There are only %d sentinels: if one fails, automatic failover is not possible.", n)

@@ -15,82 +15,46 @@ import (
 	"github.com/vedette-ha/vedette/internal/topology"
 )
 
-// This file turns every persistent signal into a finding, unless another finding already names its cause.
+// This file turns every persistent signal into a finding. causes.go says when another one names its cause.
 // No signal needs a rule here: explainSignal only improves the wording and the remedy of some.
 
-// checkReports adds the exits, and then each signal once, for the first process that has it. A hint does not
-// stand for a fault of another process.
+// checkReports adds the exits, and the signals that are not symptoms or shortages.
 func (ck *checker) checkReports() {
 	ck.checkExits()
-	reported, others := map[[3]string]*Finding{}, slices.Clone(ck.found)
 	for _, r := range ck.f.AllReports() {
 		for _, s := range r.Signals {
-			if s.Class == info.SignalExempt || isJudgedLast(&s) || !s.Persistent && s.Class != info.SignalError {
-				continue
+			if s.Class != info.SignalExempt && !isJudgedLast(&s) && (s.Persistent || s.Class == info.SignalError) {
+				s.Class = ck.f.ClassOf(&s)
+				ck.reportSignal(&r, &s).derive(ck.f, &r, &s)
 			}
-			if s.Class == info.SignalProbe && s.Name == "NOAUTH" && slices.ContainsFunc(r.Signals, func(o info.Signal) bool {
-				return o.Name == s.Name && o.Class == info.SignalRefusal && o.Persistent
-			}) {
-				continue // the handshake of a client whose commands are refused too
-			}
-			if s.Name == info.SignalMissRate && slices.ContainsFunc(r.Signals, func(o info.Signal) bool {
-				return o.Persistent && (o.Name == info.SignalFlush || o.Name == info.SignalEviction)
-			}) {
-				continue // that signal names the cause
-			}
-			key := [...]string{r.Role + s.Name, string(s.Class), s.User}
-			if s.Class == info.SignalStart {
-				key[2] = r.Addr // each has its own files
-			} else if r.Role == topology.RoleBackup { // a broken store fails all of its tasks; the worst signal is first
-				key = [...]string{r.Role, "", r.Addr}
-			}
-			f := cmp.Or(reported[key], ck.causeOf(others, &r, &s))
-			if f == nil || f.Health == Healthy && !isHint(&r, &s) {
-				f = ck.reportSignal(&r, &s)
-				reported[key] = f
-			}
-			f.cite(evidenceOf(&r, &s))
 		}
 	}
 }
 
-// causeOf returns the finding among others of which s is a symptom, or nil.
-func (ck *checker) causeOf(others []*Finding, r *topology.Report, s *info.Signal) *Finding {
-	matches := func(f *Finding) bool {
-		return f.About == r.Addr && !f.kind().has(slowness)
+// derive records that f stands for the signal s of r. Its topic is the same for all processes that have the same fault.
+func (f *Finding) derive(set *topology.Set, r *topology.Report, s *info.Signal) *Finding {
+	topic := fmt.Sprint(r.Role, s.Name, s.Class, " ", s.User)
+	switch {
+	case f.Is(KindClientsAffected):
+		topic = s.Name
+	case f.Is(KindNextStart, KindNotEnabled): // each has its own files
+		topic += r.Addr
+	case r.Role == topology.RoleBackup: // a broken store fails all of its tasks
+		topic = r.Addr
+	case strings.Contains(s.Text, "NOPERM User default ") && strings.HasSuffix(s.Text, "@write"):
+		topic = defaultMayNotWrite
 	}
-	switch s.Name {
-	case info.SignalNextStart, info.SignalLastExit, info.SignalUnknownCommand, info.SignalProtocol, info.SignalQueryBuffer, info.SignalEvicted,
-		info.SignalClientKill, info.SignalPacketLoss, info.SignalFailingCommand, info.SignalIdleTimeout, info.SignalFlush, info.SignalEviction,
-		info.SignalUnixSocket, info.SignalMissRate, info.SignalUnexpectedTLS, info.SignalConntrack, info.SignalOwnPort:
-		return nil
-	case "NOPERM": // see absorbWriteDenials
-		matches = func(*Finding) bool { return false }
-	case "WRONGPASS", "NOAUTH":
-		matches = func(f *Finding) bool { return f.Is(KindMasterAuth, KindPassword, KindSentinelDeniesPeer, KindForming) }
-	case info.SignalHandshake:
-		matches = func(f *Finding) bool {
-			return f.Is(KindCertificate, KindTLSMismatch, KindSentinelCertificate, KindSentinelTLSMismatch)
-		}
-	case info.SignalConnection:
-		matches = func(f *Finding) bool { return f.Is(KindProtectedMode, KindNoConnections) }
-	case info.SignalOutputBuffer:
-		matches = func(f *Finding) bool { return f.Is(KindFullSyncLoop) }
-	case info.SignalMaxClients:
-		matches = func(f *Finding) bool { return f.About == r.Addr && f.Is(KindClientsFull) }
-	case "OOM":
-		ck.dropKinds(r.Addr, KindMemorySoon)
-		matches = func(f *Finding) bool { return f.About == r.Addr && f.Is(KindMemoryFull) }
-	case "NOREPLICAS", "MASTERDOWN", "CLUSTERDOWN", "LOADING": // another server may be the cause
-		matches = func(f *Finding) bool { return !f.kind().has(shared) }
+	f.signal, f.topic, f.peer, f.process = s, topic, s.Client, reporter(set, r)
+	return f.cite(evidenceOf(r, s))
+}
+
+func reporter(set *topology.Set, r *topology.Report) process {
+	if i := slices.IndexFunc(set.Proxies, func(p topology.Proxy) bool { return p.Addr == r.Addr }); i >= 0 {
+		return proxyProcess(&set.Proxies[i])
+	} else if r.Role == topology.RoleBackup {
+		return backupProcess(set)
 	}
-	i := slices.IndexFunc(others, func(f *Finding) bool {
-		return f.Health > Healthy && (matches(f) || f.Health >= Down && s.Class != info.SignalRefusal)
-	})
-	if i < 0 {
-		return nil
-	}
-	return others[i]
+	return process{role: r.Role, addr: r.Addr}
 }
 
 func (ck *checker) subjectOf(r *topology.Report) string {
@@ -107,27 +71,30 @@ func (ck *checker) subjectOf(r *topology.Report) string {
 
 func (ck *checker) reportSignal(r *topology.Report, s *info.Signal) (f *Finding) {
 	subject, text := ck.subjectOf(r), trimPeriods(cmp.Or(s.Text, s.Name))
+	if s.Name == info.SignalNotEnabled {
+		return reportNotEnabled(ck, r, s.File)
+	}
 	switch s.Class {
 	case info.SignalStart:
 		f = ck.report(KindNextStart, r.Addr, subject+" would not start again: "+text+".").impact("It works now, but a restart or a crash would leave it down.").
 			advise("Repair or restore that file before any restart. This finding clears within seconds.")
 		switch file := shellquote.Quote(s.File); {
 		case strings.HasSuffix(s.Text, info.NoInodes):
-			f.advise("Delete files on that file system. To see its inodes", onHost(r.Addr, "df -i")).rootCause = true
+			f.advise("Delete files on that file system. To see its inodes", inspect(r.Addr, "df -i")).rootCause = true
 		case strings.HasSuffix(s.Text, info.DirectoryGone):
-			f.advise("Mount or restore that directory. To see the mounts", onHost(r.Addr, "df -h")).rootCause = true
+			f.advise("Mount or restore that directory. To see the mounts", inspect(r.Addr, "df -h")).rootCause = true
 		case strings.HasSuffix(s.Text, info.StaleMasterAuth):
-			f.advise("Correct its configuration, or save the settings that are in effect", cliCommand(r.Addr, "CONFIG REWRITE"))
+			f.instruct("Correct its configuration, or save the settings that are in effect", cliCommand(r.Addr, "CONFIG REWRITE"))
 		case s.File != "":
-			f.Command = onHost(r.Addr, "ls -ldL "+file)
+			f.advise(f.remedy.text+" To see it", inspect(r.Addr, "sudo ls -ldL -- "+file))
 		default:
 			f.advise("Correct that before any restart. This finding clears within seconds.")
 		}
 		const rewrite = "Do not restart it. While it runs, it can replace the file from memory; then check the disk"
 		if strings.HasPrefix(s.Text, info.CorruptAOF) {
-			f.advise(rewrite, cliCommand(r.Addr, "BGREWRITEAOF"))
+			f.advise(rewrite, repairs(cliCommand(r.Addr, "BGREWRITEAOF")))
 		} else if strings.HasPrefix(s.Text, info.CorruptRDB) {
-			f.advise(rewrite, cliCommand(r.Addr, "BGSAVE"))
+			f.advise(rewrite, repairs(cliCommand(r.Addr, "BGSAVE")))
 		}
 	case info.SignalRefusal, info.SignalProbe:
 		f = ck.report(KindRefusals, r.Addr, fmt.Sprintf("%s keeps refusing %s: %s.", subject, requestsOf(s), text)).
@@ -145,7 +112,6 @@ func (ck *checker) reportSignal(r *topology.Report, s *info.Signal) (f *Finding)
 		f = ck.report(KindSignal, r.Addr, subject+verb+text+".").advise("Fix the cause that the message names. Its log has the details.")
 	}
 	explainHostFault(f, r, s, subject)
-	f.Command = cmp.Or(f.Command, logCommand(r.Role, r.Addr))
 	if r.Local && s.Persistent && s.Class != info.SignalProbe && s.Class != info.SignalStart {
 		f.AffectsClients = true
 	}
@@ -165,33 +131,37 @@ func explainHostFault(f *Finding, r *topology.Report, s *info.Signal, subject st
 		f.advise("Unless the other process keeps restarting, a firewall or another device on the way rejects these connections. Its log has the details.")
 	}
 	switch s.Name {
+	case info.SignalLastExit:
+		if strings.Contains(text, "out of memory") {
+			f.advise(memoryAdvice).rootCause = s.Age() < 2*time.Minute // it explains the recovery
+		}
 	case info.SignalUnixSocket:
 		f.Cause, f.AffectsClients = subject+" cannot be reached on its Unix socket: "+s.File+" was deleted or replaced.", true
 		f.impact("New connections to that path fail.").advise("Restart it, which creates the socket again, and find the program that removed the file.")
 	case info.SignalStarved:
 		f.reclassify(KindSignal)
 		f.Cause, f.AffectsClients = subject+" is starved of CPU, throttled or repeatedly paused.", true
-		f.impact("Its clients are slow.").advise("Check its CPU quota, and the load and swapping on its host. To see the busiest processes", onHost(r.Addr, "top -b -n 1"))
+		f.impact("Its clients are slow.").advise("Check its CPU quota, and the load and swapping on its host. To see the busiest processes", inspect(r.Addr, "top -b -n 1"))
 	case info.SignalLocalPorts:
 		f.Cause = subject + " cannot open connections: " + text + "."
 		f.impact("Applications on its host may fail to connect too.").
-			advise("Look for a program that holds or churns connections on that host, and check its limits. To count the sockets", onHost(r.Addr, "ss -s"))
+			advise("Look for a program that holds or churns connections on that host, and check its limits. To count the sockets", inspect(r.Addr, "ss -s"))
 	case info.SignalOwnPort:
 		f.Cause, f.AffectsClients = subject+" accepts no connections, even from its own host: "+text+".", true
-		f.advise("Check the firewall rules on that host", onHost(r.Addr, "sudo nft list ruleset"))
+		f.advise("Check the firewall rules on that host", inspect(r.Addr, "sudo nft list ruleset"))
 	case info.SignalConntrack:
 		f.Cause, f.AffectsClients = subject+" is on a host whose connection tracking table is full.", true
-		f.impact("The kernel drops new connections.").advise("Look for a program that churns connections, or raise the limit. To see it", onHost(r.Addr, "sudo sysctl net.netfilter.nf_conntrack_max"))
+		f.impact("The kernel drops new connections.").advise("Look for a program that churns connections, or raise the limit. To see it", inspect(r.Addr, "sudo sysctl net.netfilter.nf_conntrack_max"))
 	case info.SignalAcceptQueue:
 		f.Cause, f.AffectsClients = subject+" has a port whose accept queue keeps overflowing.", true
-		f.impact("New connections to that port are delayed by seconds.").advise("Reuse connections, or raise net.core.somaxconn and tcp-backlog. To see the queues", onHost(r.Addr, "ss -ltn"))
+		f.impact("New connections to that port are delayed by seconds.").advise("Reuse connections, or raise net.core.somaxconn and tcp-backlog. To see the queues", inspect(r.Addr, "ss -ltn"))
 	case info.SignalProxyLogin:
 		f.Cause = subject + " can no longer log in to the master: " + text + "."
 		f.impact("After a failover or a restart, its clients may be disconnected.").advise("Put the current password into its password file. It needs no restart.")
 	case info.SignalPacketLoss:
 		f.reclassify(KindSignal)
 		f.Cause, f.AffectsClients = subject+" has client connections that lose packets, from "+clientText(hostOf(s.Client), "", "")+".", true
-		f.impact("Their requests are slow or time out.").advise("Check the network and the firewalls between it and its clients. To see the retransmissions of each connection", onHost(r.Addr, "ss -tin"))
+		f.impact("Their requests are slow or time out.").advise("Check the network and the firewalls between it and its clients. To see the retransmissions of each connection", inspect(r.Addr, "ss -tin"))
 	}
 }
 
@@ -242,32 +212,33 @@ func (ck *checker) explainSignal(f *Finding, r *topology.Report, s *info.Signal,
 	i := &ck.f.Master.Info
 	switch s.Name {
 	case "NOPERM":
-		f.advise("If the user should have this permission, grant it. To see the users' rules")
-		f.Command = cliCommand(r.Addr, "ACL LIST")
+		f.advise("If the user should have this permission, grant it. To see the users' rules", query(r.Addr, "ACL LIST"))
 		_, command := parseNoPerm(s.Text)
 		if _, category, all := strings.Cut(s.Text, info.DeniedCategory); all {
 			command = category
 		}
 		if command != "" {
-			f.advise("If the user should have this permission, grant it", ck.userCommand(r.Addr, s.User, "+"+command))
+			f.remedy.text = "If the user should have this permission, grant it: `" + ck.userCommand(r.Addr, s.User, "+"+command) + "`. To see the users' rules"
 		}
 	case "WRONGPASS", "NOAUTH":
-		f.reclassify(KindAuthFailures)
+		if f.reclassify(KindAuthFailures); s.Count < authFailuresWarn { // someone is trying by hand
+			f.Health = Healthy
+		}
 		f.Cause = fmt.Sprintf("%s reports repeated authentication failures from %s: %s.", subject, client, trimPeriods(s.Text))
-		f.advise("An application, new replica or tool on that host has a wrong, outdated or missing password. Give it the current one. To list the failures", cliCommand(r.Addr, "ACL LOG 5"))
+		f.advise("An application, new replica or tool on that host has a wrong, outdated or missing password. Give it the current one. To list the failures", query(r.Addr, "ACL LOG 5"))
 		if s.Name == "NOAUTH" { // ACL LOG has only failed logins
 			f.advise("That client sends commands without logging in. Give it a user and a password. If it needed none before, the user default has been "+
-				"disabled or given a password. To see that user", cliCommand(r.Addr, "ACL GETUSER default"))
+				"disabled or given a password. To see that user", query(r.Addr, "ACL GETUSER default"))
 		}
 		if s.Text == info.LoginDisabled {
-			f.advise("If the user should be able to log in, enable it", ck.userCommand(r.Addr, s.User, "on"))
+			f.instruct("If the user should be able to log in, enable it", ck.userCommand(r.Addr, s.User, "on"))
 		}
 	case "READONLY":
 		f.reclassify(KindWritesToReplica)
 		f.Cause = fmt.Sprintf("Clients are writing to %s: %s gets READONLY errors.", human.LowerFirst(subject), client)
-		f.advise("Clients must use a proxy, or get the master's address from the sentinels", ck.sentinelCommand("GET-MASTER-ADDR-BY-NAME %s", ck.name()))
+		f.advise("Clients must use a proxy, or get the master's address from the sentinels", reads(ck.sentinelCommand("GET-MASTER-ADDR-BY-NAME %s", ck.name())))
 		if proxymsg.IsClosed(s.Text) {
-			f.advise("A migration has closed it. To see which side takes writes", ck.managementCommand("migrate status"))
+			f.advise("A migration has closed it. To see which side takes writes", reads(ck.managementCommand("migrate status")))
 		}
 	case "OOM":
 		f.reclassify(KindMemoryFull)
@@ -276,19 +247,19 @@ func (ck *checker) explainSignal(f *Finding, r *topology.Report, s *info.Signal,
 	case info.SignalMaxClients:
 		f.reclassify(KindConnectionsRejected)
 		if f.advise("Look for a client that leaks connections, or raise maxclients and the limit of open files."); onServer {
-			f.advise("Look for a client that leaks connections. Meanwhile, raise the limit", ck.setCommand(r.Addr, "maxclients", fmt.Sprint(max(10000, 2*i.ClientsMax))))
+			f.advise("Look for a client that leaks connections. Meanwhile, raise the limit", ck.raise(r.Addr, "maxclients", fmt.Sprint(max(10000, 2*i.ClientsMax))))
 		}
 	case info.SignalOutputBuffer, info.SignalQueryBuffer, info.SignalEvicted:
 		setting, class, _ := strings.Cut(s.Text, " ")
 		f.Cause = fmt.Sprintf("%s keeps disconnecting %s for exceeding %s.", subject, client, s.Text)
-		f.advise("Make the client send smaller requests and read its replies, or raise the limit. To see it", cliCommand(r.Addr, "CONFIG GET "+shellquote.Quote(setting)))
+		f.advise("Make the client send smaller requests and read its replies, or raise the limit. To see it", query(r.Addr, "CONFIG GET "+shellquote.Quote(setting)))
 		if s.Name == info.SignalOutputBuffer {
 			f.reclassify(KindSlowReaders)
-			f.advise("The client reads too slowly, or its replies are too large. To raise the output buffer limit", ck.setCommand(r.Addr, setting, class+" 512mb 256mb 60"))
+			f.advise("The client reads too slowly, or its replies are too large. To raise the output buffer limit", ck.raise(r.Addr, setting, class+" 512mb 256mb 60"))
 		}
 	case info.SignalClientKill:
 		f.Cause = fmt.Sprintf("%s keeps disconnecting active clients because of CLIENT KILL from %s.", subject, client)
-		f.advise("Stop the script or tool that sends it. To list the connections", cliCommand(r.Addr, "CLIENT LIST"))
+		f.advise("Stop the script or tool that sends it. To list the connections", query(r.Addr, "CLIENT LIST"))
 	case info.SignalHandshake:
 		f.Cause = strings.Replace(f.Cause, "its TLS certificate", "the client's TLS certificate", 1)
 		f.advise("Check that client's TLS settings, certificate and CA." + renewalHint)
@@ -312,23 +283,23 @@ func (ck *checker) explainWorkload(f *Finding, r *topology.Report, s *info.Signa
 	case info.SignalFailingCommand:
 		f.Cause = fmt.Sprintf("On %s, most %s commands fail: %s. They come from %s.", human.LowerFirst(subject), commandName(s.Command), s.Text, client)
 		f.AffectsClients = true
-		f.advise("Correct the application, or the keys that it uses. To see the errors", cliCommand(r.Addr, "INFO errorstats"))
+		f.advise("Correct the application, or the keys that it uses. To see the errors", query(r.Addr, "INFO errorstats"))
 		switch {
 		case s.Text == info.WatchConflict:
-			f.advise("Look for another connection that writes the watched keys, or replace WATCH with a script. To see the busiest keys and clients", cliCommand(r.Addr, "INFO busiest"))
+			f.advise("Look for another connection that writes the watched keys, or replace WATCH with a script. To see the busiest keys and clients", query(r.Addr, "INFO busiest"))
 		case s.Text == info.TooFewAcks:
-			f.advise("Make the application wait for fewer replicas, or for longer. To see the replicas and their lag", cliCommand(r.Addr, "INFO replication"))
+			f.advise("Make the application wait for fewer replicas, or for longer. To see the replicas and their lag", query(r.Addr, "INFO replication"))
 		case s.Command == "select":
-			f.advise("Correct the database number in the application. To see how many databases exist", cliCommand(r.Addr, "CONFIG GET databases"))
+			f.advise("Correct the database number in the application. To see how many databases exist", query(r.Addr, "CONFIG GET databases"))
 		case s.Class == info.SignalRefusal:
-			f.advise("Create it again, or restore a backup. To see what was removed, and by whom", cliCommand(r.Addr, "INFO changes"))
+			f.advise("Create it again, or restore a backup. To see what was removed, and by whom", query(r.Addr, "INFO changes"))
 		}
 	case info.SignalIdleTimeout:
 		f.Cause = fmt.Sprintf("%s keeps closing connections of %s after a short pause, because of %s.", subject, client, s.Text)
-		f.advise("Allow longer pauses", ck.setCommand(r.Addr, "timeout", "300"))
+		f.advise("Allow longer pauses", ck.raise(r.Addr, "timeout", "300"))
 	case info.SignalFlush:
 		f.Cause, f.AffectsClients = fmt.Sprintf("%s keeps losing its keys to %s from %s.", subject, commandName(s.Command), client), true
-		f.advise("Unless that is intended, stop that client, or deny the command", ck.userCommand(r.Addr, s.User, "-"+s.Command))
+		f.instruct("Unless that is intended, stop that client, or deny the command", ck.userCommand(r.Addr, s.User, "-"+s.Command))
 	case info.SignalUnexpectedTLS:
 		f.Cause, f.AffectsClients = fmt.Sprintf("%s keeps getting TLS handshakes from %s on a plaintext port.", subject, client), true
 		f.advise("Disable TLS in that client (redis:// instead of rediss://), or point it to a TLS port.")
@@ -337,27 +308,13 @@ func (ck *checker) explainWorkload(f *Finding, r *topology.Report, s *info.Signa
 		f.advise(raiseMaxmemory(ck, "If the keys in use do not fit, raise the limit", r.Addr, max(i.MemoryMax, i.Memory)))
 		if s.Command != "" {
 			since = commandName(s.Command) + " from " + client
-			f.advise("Unless the application fills the keys again, restore a backup. To see what was removed", cliCommand(r.Addr, "INFO changes"))
+			f.advise("Unless the application fills the keys again, restore a backup. To see what was removed", query(r.Addr, "INFO changes"))
 		}
 		f.Cause, f.AffectsClients = fmt.Sprintf("On %s, far more lookups miss since %s.", human.LowerFirst(subject), since), true
 	case info.SignalEviction:
 		f.Cause, f.AffectsClients = subject+" keeps evicting keys to stay within maxmemory, and most lookups miss.", true
 		f.advise(raiseMaxmemory(ck, "If the keys in use do not fit, raise the limit", r.Addr, max(i.MemoryMax, i.Memory)))
 	}
-}
-
-// userCommand returns the shell command that adds an ACL rule to a user of the process at addr. On data servers,
-// the sentinels would revert ACL SETUSER.
-func (ck *checker) userCommand(addr, user, rule string) string {
-	if ck.isSentinel(addr) || !ck.canManage() {
-		return cliCommand(addr, "ACL SETUSER "+shellquote.Quote(user)+" "+shellquote.Quote(rule))
-	}
-	return ck.managementCommand("user set", shellquote.Quote(user), shellquote.Quote(rule))
-}
-
-// canManage reports whether vedette config and vedette user work on this replica set.
-func (ck *checker) canManage() bool {
-	return !ck.f.Unrecorded && ck.f.Config.Unread == "" && ck.f.Master.Info.ReportsSignals
 }
 
 func evidenceOf(r *topology.Report, s *info.Signal) string {
@@ -376,7 +333,7 @@ const recentlyLogged = 10 * time.Second
 // citeSignals adds what a process has just logged to the findings about it.
 func (ck *checker) citeSignals() {
 	for _, r := range ck.f.AllReports() {
-		if f := ck.findingFor(r.Addr); f != nil && !f.Is(KindRefusals) {
+		if f := ck.findingFor(r.Addr); f != nil {
 			ck.citeLogged(f, r.Addr, recentlyLogged)
 		}
 	}

@@ -28,14 +28,14 @@ func TestSignalsBecomeFindings(t *testing.T) {
 		{info.SignalNextStart, info.SignalStart, "host.pem is truncated", KindNextStart, Degraded, "journalctl"},
 	} {
 		f := healthyFacts()
-		s := info.Signal{Name: c.name, Class: c.class, Count: 9, Example: info.Example{Text: c.text, User: "default", Client: "10.0.0.9:1234"}}
+		s := info.Signal{Name: c.name, Class: c.class, Count: 90, Example: info.Example{Text: c.text, User: "default", Client: "10.0.0.2:1234"}}
 		f.Master.Info.ReportsSignals, f.Master.Info.Signals = true, []info.Signal{s}
 		if found := Diagnose(f); len(found) > 0 {
 			t.Errorf("%s is not persistent, but: %+v", c.name, found)
 		}
 		f.Master.Info.Signals[0].Persistent = true
 		found := Diagnose(f)
-		if len(found) != 1 || !found[0].Is(c.kind) || found[0].Health != c.health || !strings.Contains(found[0].Command, c.command) || len(found[0].Evidence) != 1 {
+		if len(found) != 1 || !found[0].Is(c.kind) || found[0].Health != c.health || !strings.Contains(found[0].Remedy+found[0].Command, c.command) || len(found[0].Evidence) != 1 {
 			t.Errorf("%s: %+v", c.name, found)
 		}
 	}

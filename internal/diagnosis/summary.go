@@ -12,7 +12,7 @@ import (
 // Lines returns the SENTINEL WHY reply: one line per problem, most severe first, followed by recent
 // data loss, the current master, hints, failure detection and the last failover.
 func Lines(f *topology.Set) []string {
-	found := Diagnose(f)
+	found := causesFirst(Diagnose(f))
 	var lines, losses, hints []string
 	health := Healthy
 	for i := range found {
@@ -57,14 +57,12 @@ func ClusterLines(name string, shards []*topology.Set) (lines []string) {
 		}
 		found = append(found, problems...)
 	}
-	for _, finding := range Merge(found) {
+	for _, finding := range causesFirst(Merge(found)) {
 		line := finding.Line()
 		if !strings.Contains(line, finding.Master) {
 			line = finding.Master + ": " + line
 		}
-		if !slices.Contains(lines, line) { // every shard repeats the findings about a sentinel
-			lines = append(lines, line)
-		}
+		lines = append(lines, line)
 	}
 	return append(lines, fmt.Sprintf("%d of the %d shards of %s are healthy.", numHealthy, len(shards), name))
 }
@@ -108,4 +106,11 @@ func FaultDescriptions() map[string]string {
 		"no_connections":  "accepted no new connections",
 		"stranger":        "belonged to another replica set",
 	}
+}
+
+func causesFirst(found []Finding) (list []Finding) {
+	for _, c := range Fold(found) {
+		list = append(append(list, c.Finding), c.Effects...)
+	}
+	return list
 }

@@ -20,6 +20,8 @@ const (
 	// own verdict counts, because that allows for the load.
 	serverDelay = 50 * time.Millisecond
 	heavyLoad   = 2000
+
+	recoveryTakes = 15 * time.Second
 )
 
 // symptomNames returns the symptoms. An earlier one explains the later ones.
@@ -28,16 +30,19 @@ func symptomNames() []string {
 		info.SignalSlowReader, info.SignalClientTimeout, info.SignalSlowReplies}
 }
 
-type shortage struct{ cause, advice, command string }
+type shortage struct {
+	cause, advice string
+	command       command
+}
 
 func shortageOf(name string) (s shortage, ok bool) {
 	switch name {
 	case info.SignalCPUQuota:
-		return shortage{"is throttled by its CPU quota", "Raise the CPU limit of its unit or container. To see the usage", "systemd-cgtop -b -n 2"}, true
+		return shortage{"is throttled by its CPU quota", "Raise the CPU limit of its unit or container. To see the usage", reads("systemd-cgtop -b -n 2")}, true
 	case info.SignalCPUWait:
-		return shortage{"is starved of CPU by other processes", "Stop or move them, and check its priority and affinity. To see them", "top -b -n 1"}, true
+		return shortage{"is starved of CPU by other processes", "Stop or move them, and check its priority and affinity. To see them", reads("top -b -n 1")}, true
 	case info.SignalPaging:
-		return shortage{"is short of memory, and keeps paging", "Raise the memory limit of its unit or container, or free memory on its host. To see the paging", "vmstat 1 5"}, true
+		return shortage{"is short of memory, and keeps paging", "Raise the memory limit of its unit or container, or free memory on its host. To see the paging", reads("vmstat 1 5")}, true
 	}
 	return s, false
 }
@@ -55,8 +60,8 @@ func (ck *checker) checkSymptoms() {
 	for _, name := range symptomNames() {
 		for _, r := range reports {
 			for _, s := range r.Signals {
-				if s.Name == name && s.Persistent {
-					ck.checkSymptom(&r, &s)
+				if s.Name == name && s.Persistent && !endedWithRecovery(ck.f, &s) && (name != info.SignalSlowReplies || !ck.masterAcceptsLatency()) {
+					ck.reportSymptom(&r, &s).derive(ck.f, &r, &s).AffectsClients = true
 				}
 			}
 		}
@@ -71,22 +76,12 @@ func (ck *checker) checkSymptoms() {
 	}
 }
 
-func (ck *checker) checkSymptom(r *topology.Report, s *info.Signal) {
-	waits := s.Name == info.SignalSlowReplies || s.Name == info.SignalClientTimeout && s.Text != info.LeftBlocked
-	i := slices.IndexFunc(ck.found, func(f *Finding) bool {
-		if waits {
-			return f.Health >= Down || f.kind().has(slowness) || f.Is(KindClientPause, KindBusy, KindDiskHung, KindWritesFail, KindProxy, KindFailover)
-		}
-		return f.symptom == s.Name || f.Is(KindSlowReaders) && s.Name == info.SignalSlowReader ||
-			f.Is(KindNetwork, KindHostDown, KindProxyPort, KindNoConnections, KindSlowConnections, KindDNS) && slices.Contains([]string{hostOf(r.Addr), hostOf(s.Client)}, hostOf(f.About))
+// endedWithRecovery reports whether s last occurred around a restart or a failover. Clients wait then.
+func endedWithRecovery(f *topology.Set, s *info.Signal) bool {
+	return slices.ContainsFunc(f.Changes, func(c topology.Change) bool {
+		recovery := c.Kind == topology.ChangeFailover || c.Kind == topology.ChangeRestart || c.Kind == topology.ChangeVersion
+		return recovery && f.At.Add(-s.Age()).Before(c.At.Add(recoveryTakes))
 	})
-	switch {
-	case i >= 0:
-		ck.found[i].cite(evidenceOf(r, s)).AffectsClients = true
-	case s.Name != info.SignalSlowReplies || !ck.masterAcceptsLatency():
-		f := ck.reportSymptom(r, s).cite(evidenceOf(r, s))
-		f.AffectsClients, f.symptom = true, s.Name
-	}
 }
 
 func (ck *checker) reportSymptom(r *topology.Report, s *info.Signal) *Finding {
@@ -102,7 +97,7 @@ func (ck *checker) reportSymptom(r *topology.Report, s *info.Signal) *Finding {
 		return ck.report(KindClientsAffected, r.Addr, fmt.Sprintf(format, args...))
 	}
 	const connections = " To see the state of each connection"
-	command, sockets := cmp.Or(commandName(s.Command), "a command"), onHost(r.Addr, "ss -tin")
+	command, sockets := cmp.Or(commandName(s.Command), "a command"), inspect(r.Addr, "ss -tin")
 	switch {
 	case s.Name == info.SignalServerNetwork:
 		return report("The network from %s to %s is congested, slow or losing packets.", subject, cmp.Or(s.Client, "a server")).advise(badLinkAdvice+connections, sockets)
@@ -111,7 +106,7 @@ func (ck *checker) reportSymptom(r *topology.Report, s *info.Signal) *Finding {
 			advise("Check that host, and the firewalls and routes on the way (nft list ruleset)."+connections, sockets)
 	case s.Name == info.SignalSlowConnect:
 		return report("New connections from the host of %s to %s keep failing or stalling, although existing ones work.", subject, cmp.Or(s.Client, "a sentinel")).
-			advise("Check DNS, and the firewalls on the way for rate limits, connection limits and full tables. To see the rules", onHost(s.Client, "sudo nft list ruleset"))
+			advise("Check DNS, and the firewalls on the way for rate limits, connection limits and full tables. To see the rules", inspect(s.Client, "sudo nft list ruleset"))
 	case s.Name == info.SignalSlowNetwork:
 		return report("The network between %s and %s has high latency or too little bandwidth.", subject, client).advise(badLinkAdvice+connections, sockets)
 	case s.Name == info.SignalSlowReader:
@@ -119,7 +114,7 @@ func (ck *checker) reportSymptom(r *topology.Report, s *info.Signal) *Finding {
 			advise("Look for a stuck or overloaded subscriber or application on that host."+connections, sockets)
 	case s.Text == info.LeftBlocked:
 		return report("Clients at %s keep disconnecting while %s blocks: their socket timeout seems shorter than the command's.", client, command).
-			advise("Raise the application's socket timeout, or lower that of the command. To see the blocked clients", cliCommand(r.Addr, "CLIENT LIST"))
+			advise("Raise the application's socket timeout, or lower that of the command. To see the blocked clients", query(r.Addr, "CLIENT LIST"))
 	case s.Name == info.SignalClientTimeout:
 		return ck.locateDelay(report("Clients at %s keep timing out: they disconnect from %s before the reply to %s.", client, subject, command).
 			impact("Their timeout is too short for that request."), r)
@@ -145,22 +140,22 @@ func (ck *checker) masterAcceptsLatency() bool {
 func (ck *checker) locateDelay(f *Finding, r *topology.Report) *Finding {
 	master, requests := &ck.f.Master, ck.slowerRequests()
 	if !master.Info.Traffic.Measured {
-		return f.advise("To look for slow commands", cliCommand(master.Addr, "SLOWLOG GET 5"))
+		return f.advise("To look for slow commands", query(master.Addr, "SLOWLOG GET 5"))
 	}
 	f.cite(fmt.Sprintf("On the master, the median is %s and the 99th percentile %s.", human.Duration(requests.P50), human.Duration(requests.P99)))
 	const busiest = " To see the busiest commands, keys and clients"
 	if requests.P99 < serverDelay {
 		return f.impact("The master executes most requests quickly.").
-			advise("Look for very large values or pipelines, and check the CPU and the network of "+cmp.Or(hostOf(r.Addr), "that host")+"."+busiest, cliCommand(master.Addr, "INFO busiest"))
+			advise("Look for very large values or pipelines, and check the CPU and the network of "+cmp.Or(hostOf(r.Addr), "that host")+"."+busiest, query(master.Addr, "INFO busiest"))
 	}
 	f.About = master.Addr
 	switch m := requests.Mean; max(m.Queue+m.Execution, m.Disk, m.Replica) {
 	case m.Disk:
 		ck.adviseLeaving(f.impact("Most of the time goes to the disk of the master "+master.Addr+"."), master, diskAdvice)
 	case m.Replica:
-		f.impact("Most of the time goes to waiting for the replicas.").advise("Check their disks, CPUs and network. To see their lag", cliCommand(master.Addr, "INFO replication"))
+		f.impact("Most of the time goes to waiting for the replicas.").advise("Check their disks, CPUs and network. To see their lag", query(master.Addr, "INFO replication"))
 	default:
-		f.impact("Most of the time goes to the event loop of the master "+master.Addr+".").advise("Look for expensive commands."+busiest, cliCommand(master.Addr, "INFO busiest"))
+		f.impact("Most of the time goes to the event loop of the master "+master.Addr+".").advise("Look for expensive commands."+busiest, query(master.Addr, "INFO busiest"))
 	}
 	return f
 }
@@ -169,7 +164,7 @@ func (ck *checker) locateDelay(f *Finding, r *topology.Report) *Finding {
 // everything, including what it takes for its disk or its replicas.
 func (ck *checker) blameShortage(r *topology.Report, s *info.Signal, short shortage, explained map[*Finding]bool) {
 	for _, f := range ck.found {
-		waits := f.symptom == info.SignalSlowReplies || f.symptom == info.SignalClientTimeout
+		waits := isWait(f)
 		slow := waits || f.Is(KindStalls, KindOverload, KindSlow, KindSlowReplica, KindDiskSlow, KindSentinelSlow, KindSlowConnections,
 			KindFlapping, KindUnresponsive, KindSentinelUnresponsive, KindTilt, KindLag, KindNoSpareInSync)
 		if !slow || f.About != r.Addr && !(r.Role == topology.RoleServer && waits) && !(r.Addr == ck.f.Master.Addr && f.Is(KindSlowReplica)) {
@@ -180,7 +175,7 @@ func (ck *checker) blameShortage(r *topology.Report, s *info.Signal, short short
 		if f.cite(evidenceOf(r, s)); decisive && !explained[f] {
 			explained[f] = true
 			f.Cause = ck.subjectOf(r) + " " + short.cause + ". " + f.Cause
-			f.advise(short.advice, onHost(r.Addr, short.command))
+			f.advise(short.advice, short.command.on(hostOf(r.Addr)))
 		}
 	}
 }

@@ -61,7 +61,7 @@ func TestShortageOnlyExplains(t *testing.T) {
 		}
 		f.Reports, f.Master.Info.Traffic.Slow.Cause = withSymptom(info.SignalSlowReplies).Reports, info.CauseReplica
 		short, _ := shortageOf(name)
-		if found := Diagnose(f); len(found) != 1 || !strings.Contains(found[0].Cause, short.cause) || !strings.Contains(found[0].Command, short.command) {
+		if found := Diagnose(f); len(found) != 1 || !strings.Contains(found[0].Cause, short.cause) || !strings.Contains(found[0].Command, short.command.line) {
 			t.Errorf("%s: %+v", name, found)
 		}
 	}

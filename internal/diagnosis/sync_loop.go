@@ -32,10 +32,10 @@ func (ck *checker) checkSyncLoop(m *topology.Server, subject string) {
 	case !overruns && t.FullSyncs < replicas+syncsWarn-1:
 		return
 	}
-	raiseLimit := ck.setCommand(m.Addr, "client-output-buffer-limit", "replica 1gb 512mb 120")
+	raiseLimit := ck.raise(m.Addr, "client-output-buffer-limit", "replica 1gb 512mb 120")
 	f := ck.report(KindFullSyncLoop, m.Addr, fmt.Sprintf("%s has served %d full syncs in the last few minutes: a replica is in a sync loop.", subject, t.FullSyncs)).
 		advise("The replica is too slow, or its link keeps dropping. Enlarge the output buffer and the replication backlog",
-			raiseLimit, ck.setCommand(m.Addr, "repl-backlog-size", "256mb"))
+			raiseLimit, ck.raise(m.Addr, "repl-backlog-size", "256mb"))
 	if overruns {
 		f.Cause = subject + " keeps disconnecting a replica that exceeds client-output-buffer-limit, which causes a full sync loop."
 		f.advise("Raise the limit", raiseLimit)
@@ -43,11 +43,7 @@ func (ck *checker) checkSyncLoop(m *topology.Server, subject string) {
 	if len(looping) > 0 {
 		f.impact("Not in sync: " + human.List(looping) + ".")
 	}
-	ck.dropKinds(m.Addr, KindSlowReaders, KindLinkBreaks)
-	for _, addr := range looping {
-		ck.dropKinds(addr, KindSyncing, KindLinkDown)
-		ck.explainedBy[addr] = f
-	}
+	f.covers = looping
 }
 
 // replicaHasDiskFault reports whether any replica cannot write to disk, which would explain repeated

@@ -39,5 +39,5 @@ func promotedWithoutMajority(f *topology.Set, s *topology.Server) bool {
 func reportPromotedWithoutMajority(ck *checker, s *topology.Server, subject string) *Finding {
 	return ck.report(KindManuallyPromoted, s.Addr, subject+" acts as a master, but this sentinel knows of no failover to it.").
 		impact("If it was promoted manually, its new writes will be discarded when the other sentinels return.").
-		advise("In that case, stop writing to it. Only if the other sentinels are down and will stay down, make it the master instead", takeoverCommand(ck, s))
+		instruct("In that case, stop writing to it. Only if the other sentinels are down and will stay down, make it the master instead", takeoverCommand(ck, s))
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/vedette-ha/vedette/internal/text/human"
+	"github.com/vedette-ha/vedette/internal/text/shellquote"
 	"github.com/vedette-ha/vedette/internal/topology"
 )
 
@@ -126,7 +127,7 @@ func describeUnknownMaster(name string, known []string) string {
 // DiagnoseNoView explains why none of the queried sentinels returned a view of the replica set.
 // name is the requested master, if any, and known lists the monitored ones.
 func DiagnoseNoView(sentinels []topology.Sentinel, name string, known []string) []Finding {
-	ck := &checker{f: &topology.Set{Sentinels: sentinels}}
+	ck := newChecker(&topology.Set{Sentinels: sentinels})
 	var refusing, unreachable, dataServers []string
 	for i := range sentinels {
 		switch s := &sentinels[i]; {
@@ -157,7 +158,7 @@ func DiagnoseNoView(sentinels []topology.Sentinel, name string, known []string) 
 	} {
 		if len(unreachable) > 0 && strings.Contains(unreachable[0], errText) {
 			return ck.all(ck.report(KindNoSentinel, "", "The sentinels are running, but this tool's TLS options do not match theirs: "+human.List(unreachable)+".").
-				advise(advice, "sudo vedette status"))
+				instruct(advice, "sudo vedette status"))
 		}
 	}
 	if advice := certificateAdvice(human.List(unreachable)); advice != "" {
@@ -165,7 +166,7 @@ func DiagnoseNoView(sentinels []topology.Sentinel, name string, known []string) 
 	}
 	if len(unreachable) > 0 && !strings.Contains(human.List(unreachable), "refused") { // a stopped process refuses connections
 		return ck.all(ck.report(KindNoSentinel, "", "No sentinel is responding, so the masters cannot be located: "+human.List(unreachable)+".").
-			advise("Check the network and the firewalls on the way to them, and whether their hosts are up or overloaded. To wait longer", "vedette status --timeout 10s"))
+			advise("Check the network and the firewalls on the way to them, and whether their hosts are up or overloaded. To wait longer", reads("vedette status --timeout 10s --sentinel "+shellquote.Quote(sentinels[0].Addr))))
 	}
 	return ck.all(ck.report(KindNoSentinel, "", "No sentinel is responding, so the masters cannot be located: "+human.List(unreachable)+".").
 		advise("Start the sentinels, or specify others with --sentinel."))

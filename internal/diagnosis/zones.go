@@ -23,9 +23,9 @@ func (ck *checker) checkZones() {
 	if zone := zones[0]; !f.Zones.Allows(zone) && f.Running == nil && !f.Master.Down {
 		found := ck.report(KindZone, "", "The master "+f.Master.Addr+" is in a standby zone.").impact("An automatic failover would move it to another site.")
 		if zone == "" {
-			found.advise("Set its zone", cliCommand(f.Master.Addr, "CONFIG SET availability-zone ZONE"))
+			found.instruct("Set its zone", cliCommand(f.Master.Addr, "CONFIG SET availability-zone ZONE"))
 		} else {
-			found.advise("If it should stay there, make its site the active one", ck.toolCommand("failover", "--zone", shellquote.Quote(zone)))
+			found.instruct("If it should stay there, make its site the active one", ck.toolCommand("failover", "--zone", shellquote.Quote(zone)))
 		}
 	}
 	for _, rule := range [][2]string{{"prefer-zones", f.Zones.Prefer}, {"exclude-zones", f.Zones.Exclude}, {"only-zones", f.Zones.Only}} {

@@ -69,7 +69,11 @@ func Dir() string {
 	if syscall.Access(systemDir, writable) == nil {
 		return systemDir
 	}
-	dir := filepath.Join(os.TempDir(), "vedette-exits-"+strconv.Itoa(os.Geteuid()))
+	parent := os.TempDir()
+	if syscall.Access(parent, writable) != nil {
+		parent = "/dev/shm" // a pod with a read-only root has that, and keeps it while its container restarts
+	}
+	dir := filepath.Join(parent, "vedette-exits-"+strconv.Itoa(os.Geteuid()))
 	_ = os.Mkdir(dir, 0o700)
 	if st, err := os.Lstat(dir); err != nil || !st.IsDir() || int(st.Sys().(*syscall.Stat_t).Uid) != os.Geteuid() {
 		return ""

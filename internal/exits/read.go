@@ -28,7 +28,7 @@ func Read(ctx context.Context, dir, addr, usualConfig string) *topology.Exit {
 	if err != nil || dir == "" {
 		return nil
 	}
-	local := localIPs(ctx, host)
+	local := LocalIPs(ctx, host)
 	if len(local) == 0 {
 		return nil
 	}
@@ -61,8 +61,8 @@ func readNamed(dir, name string) *topology.Exit {
 	return readExit(f, running)
 }
 
-// localIPs returns the addresses of host that belong to this machine.
-func localIPs(ctx context.Context, host string) (list []string) {
+// LocalIPs returns the addresses of host that belong to this machine.
+func LocalIPs(ctx context.Context, host string) (list []string) {
 	own, _ := net.InterfaceAddrs()
 	ips, _ := net.DefaultResolver.LookupIP(ctx, "ip", host)
 	for _, ip := range ips {

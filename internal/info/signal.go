@@ -40,6 +40,7 @@ const (
 	SignalQueryBuffer    = "query-buffer"
 	SignalEvicted        = "client-evicted"
 	SignalNextStart      = "next-start"
+	SignalNotEnabled     = "not-enabled" // File is the name of the systemd unit
 	SignalClientKill     = "client-kill" // its example is the sender
 	SignalPacketLoss     = "packet-loss" // on the way to clients
 	SignalLastExit       = "last-exit"

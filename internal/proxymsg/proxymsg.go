@@ -31,6 +31,8 @@ type Heartbeat struct {
 	Waiting  int    `json:"waiting"`
 	Local    bool   `json:"local,omitempty"` // it accepts only clients on its own host
 
+	Hostname string `json:"hostname,omitempty"` // of its machine
+
 	LinkFault LinkFault `json:"link_fault,omitzero"`
 	// BundleSerial is the serial number of the bundle from which its current certificate comes, or 0.
 	BundleSerial int `json:"bundle_serial,omitempty"`

@@ -1,11 +1,16 @@
 package topology
 
-import "time"
+import (
+	"net"
+	"time"
+)
 
 // Path is what the reporting sentinel knows about the way from applications to the master.
 type Path struct {
-	GoneProxies []Proxy     `json:",omitempty"` // have stopped sending heartbeats without shutting down
-	PortFaults  []PortFault `json:",omitempty"`
+	GoneProxies []Proxy `json:",omitempty"` // have stopped sending heartbeats without shutting down
+	// AbsentProxies are in the roster, and then have a Name, or were stopped with clients.
+	AbsentProxies []Proxy     `json:",omitempty"`
+	PortFaults    []PortFault `json:",omitempty"`
 }
 
 // History is what has happened to a replica set lately.
@@ -34,3 +39,12 @@ type PortFault struct {
 
 // OfApplication reports whether p serves only the applications on its own host.
 func (p *Proxy) OfApplication() bool { return p.Local && p.Sentinel == "" && !p.Embedded }
+
+// Label returns the address of p, with the operator's name for its host.
+func (p *Proxy) Label() string {
+	host, _, err := net.SplitHostPort(p.Name)
+	if _, port, _ := net.SplitHostPort(p.Addr); err == nil {
+		return net.JoinHostPort(host, port)
+	}
+	return p.Addr
+}

@@ -28,7 +28,7 @@ func (s *Set) RemoveClientData() {
 		s.Reports[i].Signals = s.anonymous(s.Reports[i].Signals)
 	}
 	for i := range s.Changes {
-		s.Changes[i].By = ""
+		s.Changes[i].RemoveClientData()
 	}
 }
 
@@ -36,6 +36,7 @@ func (s *Set) anonymous(signals []info.Signal) []info.Signal {
 	signals = slices.Clone(signals)
 	for i := range signals {
 		e := &signals[i].Example
+		signals[i].Class = s.ClassOf(&signals[i])
 		if e.User != "" && e.User != "default" { // every server has that user
 			e.Text = strings.NewReplacer("User "+e.User, "User "+hiddenUser, "user "+e.User, "user "+hiddenUser, "user="+e.User, "user="+hiddenUser).Replace(e.Text)
 			e.User = hiddenUser
@@ -68,4 +69,12 @@ func (s *Set) maskAddress(text string) string {
 		return text
 	}
 	return hiddenAddress
+}
+
+// RemoveClientData removes the author of c, and the name of the user that it is about.
+func (c *Change) RemoveClientData() {
+	c.By, c.Via = "", ""
+	if words := strings.SplitN(c.Text, " ", 3); c.Kind == ChangeUser && len(words) == 3 && words[1] != "default" {
+		c.Text = "user " + hiddenUser + " " + words[2]
+	}
 }

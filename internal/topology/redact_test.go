@@ -13,7 +13,7 @@ func TestRemoveClientData(t *testing.T) {
 	signals := []info.Signal{{Example: info.Example{Client: "10.9.9.9:1", ClientName: "billing", User: "alice",
 		Text: "User alice has no permissions: 10.0.0.1:6379->10.9.9.9:1, [fd00::9]:2, fd00::9: reset"}}}
 	s := Set{Master: Server{Addr: "10.0.0.1:6379"}, Reports: []Report{{Signals: signals}}}
-	s.Changes = []Change{{By: "alice"}}
+	s.Changes = []Change{{By: "alice"}, {Kind: ChangeUser, Text: "user alice deleted"}}
 	i := &s.Master.Info
 	i.Signals, i.TopClient.Name, i.AuthFailureHost, i.Busiest.Keys = signals, "billing", "10.9.9.9", []info.Consumer{{Name: "cart"}}
 	s.RemoveClientData()

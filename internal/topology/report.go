@@ -1,6 +1,9 @@
 package topology
 
 import (
+	"net"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/info"
@@ -72,4 +75,20 @@ func BoundReports(list []Report) []Report {
 		r.Signals, r.Exit = info.BoundSignals(r.Signals), r.Exit.Bounded()
 	}
 	return list
+}
+
+// ClassOf returns the class of a signal. Failed logins from a host that runs no process of the deployment are only
+// probes, unless their user was changed within the last hour.
+func (s *Set) ClassOf(signal *info.Signal) info.SignalClass {
+	host, _, _ := net.SplitHostPort(signal.Client)
+	isThere := func(addr string) bool { return strings.HasPrefix(addr, net.JoinHostPort(host, "")) }
+	if signal.Name != "WRONGPASS" && signal.Name != "NOAUTH" || signal.Class != info.SignalRefusal || host == "" || net.ParseIP(host).IsLoopback() ||
+		slices.ContainsFunc(s.Servers(), func(x *Server) bool { return isThere(x.Addr) }) ||
+		slices.ContainsFunc(s.Proxies, func(p Proxy) bool { return isThere(p.Addr) }) ||
+		slices.ContainsFunc(s.Changes, func(c Change) bool {
+			return s.At.Sub(c.At) < time.Hour && strings.HasPrefix(c.Text, "user "+signal.User+" ")
+		}) {
+		return signal.Class
+	}
+	return info.SignalProbe
 }

@@ -45,6 +45,7 @@ type Sentinel struct {
 	State           string // ok, forming or no-quorum
 	Waits           string
 	Tilt, Joining   bool
+	Version         string `json:"-"`
 	Master          string // master address that it gives to clients
 }
 

@@ -47,6 +47,7 @@ type Set struct {
 	Last       *Attempt // the most recent finished failover, or nil
 	Failovers  int      // number of automatic failovers in the last hour
 	Unrecorded bool     // the sentinels keep no failover history
+	NoSystemd  bool     `json:",omitzero"` // the reporting sentinel is not a systemd unit
 	// Losses are the failovers and other history records within the last [LossWindow] in which writes
 	// were or may have been lost, newest first.
 	Losses []Attempt
@@ -101,7 +102,10 @@ type Proxy struct {
 	LinkFault LinkFault `json:"link_fault,omitzero"`
 	Sentinel  string    `json:"sentinel,omitempty"` // myid of the sentinel in which it runs
 	Probe     Probe     `json:"probe,omitzero"`
-	LastSeen  time.Time `json:"last_seen,omitzero"` // set only if it has vanished
+	LastSeen  time.Time `json:"last_seen,omitzero"` // set only if it has vanished or stopped
+	Stopped   bool      `json:"stopped,omitempty"`  // it has shut down
+	// Name is its address with the host's name in vedette.yaml, if that lists it.
+	Name string `json:"name,omitempty"`
 	// BundleSerial is the serial number of its bundle, or 0. Only SENTINEL PROXIES shows it.
 	BundleSerial int `json:"-"`
 }

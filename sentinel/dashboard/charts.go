@@ -58,6 +58,8 @@ type chartMark struct {
 	X    float64 // in percent
 	At   time.Time
 	Text string
+	// Label is the kind of a change, unless it would overlap another.
+	Label string
 }
 
 // chartSpec describes a chart. floor is its smallest scale, which keeps noise from filling it.
@@ -112,9 +114,10 @@ func newTimeAxis(h *overview.Chart, r chartRange, now time.Time) *timeAxis {
 	}
 	for _, c := range h.Changes {
 		if !c.At.Before(start) && c.Kind != topology.ChangeStart {
-			a.Marks = append(a.Marks, chartMark{min(x(c.At), 100), c.At, c.Describe()})
+			a.Marks = append(a.Marks, chartMark{min(x(c.At), 100), c.At, c.Describe(), c.Kind})
 		}
 	}
+	dropOverlappingLabels(a.Marks)
 	return a
 }
 
@@ -206,4 +209,19 @@ func latencyText(seconds float64) string {
 		return fmt.Sprintf("%.0f ms", 1000*seconds)
 	}
 	return strings.TrimSuffix(fmt.Sprintf("%.1f", seconds), ".0") + " s"
+}
+
+// dropOverlappingLabels keeps one label for the marks that are close together, preferably that of a failover.
+func dropOverlappingLabels(marks []chartMark) {
+	const labelWidth = 16 // in percent
+	for i := range marks {
+		for j := range i {
+			if a, b := &marks[i], &marks[j]; a.Label != "" && b.Label != "" && math.Abs(a.X-b.X) < labelWidth {
+				if a.Label == topology.ChangeFailover {
+					a = b
+				}
+				a.Label = ""
+			}
+		}
+	}
 }

@@ -70,6 +70,11 @@ func diagramOf(m overview.Master) diagram {
 	for _, p := range slices.Concat(m.Proxies, m.GoneProxies) {
 		d.Proxies = append(d.Proxies, proxyBox(&m, &p))
 	}
+	for _, p := range f.AbsentProxies {
+		if id := "proxy-" + p.ID; p.Name != "" && !slices.ContainsFunc(d.Proxies, func(b box) bool { return b.ID == id }) {
+			d.Proxies = append(d.Proxies, box{ID: id, Role: "Proxy, local clients", Addr: p.Label(), Tone: "bad", State: "not running"})
+		}
+	}
 	slices.SortStableFunc(d.Proxies, func(a, b box) int { return cmp.Compare(a.Addr, b.Addr) })
 	return d
 }
@@ -106,10 +111,10 @@ func lagText(r overview.Replica) string {
 }
 
 func proxyBox(m *overview.Master, p *topology.Proxy) box {
-	b := box{ID: "proxy-" + p.ID, Role: "Proxy", Addr: p.Addr, Version: p.Version, Tone: "ok", State: plural.Count(p.Clients, "client")}
+	b := box{ID: "proxy-" + p.ID, Role: "Proxy", Addr: p.Label(), Version: p.Version, Tone: "ok", State: plural.Count(p.Clients, "client")}
 	for _, s := range factsOf(m).Sentinels {
 		if s.Self && p.Embedded || s.ID != "" && s.ID == p.Sentinel {
-			b.Zone = s.Placement.Zone
+			b.Zone, b.Addr = s.Placement.Zone, (&topology.Proxy{Addr: p.Addr, Name: s.Addr}).Label()
 		}
 	}
 	if p.Local {

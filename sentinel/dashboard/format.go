@@ -38,6 +38,7 @@ func templateFuncs() template.FuncMap {
 		"diagram":  diagramOf,
 		"tone":     toneOf,
 		"severity": severityOf,
+		"badge":    badgeOf,
 		"words":    commandWords,
 		"lag":      lagText,
 		"latency":  latencyText,

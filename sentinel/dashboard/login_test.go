@@ -10,6 +10,7 @@ import (
 
 	"github.com/vedette-ha/vedette/internal/desired"
 	"github.com/vedette-ha/vedette/internal/diagnosis"
+	"github.com/vedette-ha/vedette/internal/topology"
 	"github.com/vedette-ha/vedette/sentinel/overview"
 )
 
@@ -56,4 +57,8 @@ func TestCommandsDoNotBreakInsideFlags(t *testing.T) {
 	if got := fmt.Sprintf("%q", commandWords("vedette why --json --master m")); got != `["vedette" "why" "--json" "--master m"]` {
 		t.Error(got)
 	}
+}
+
+func (*fakeSource) PrivateTimeline(context.Context, string) ([]topology.Change, error) {
+	return nil, nil
 }

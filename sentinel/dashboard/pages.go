@@ -152,7 +152,7 @@ const (
 	latestChanges = 6
 )
 
-// maxDetailedSets is the number of replica sets up to which the overview draws each topology.
+// maxDetailedSets is the number of replica sets whose findings the overview shows unredacted.
 const maxDetailedSets = 12
 
 func (d *dashboard) overviewPage(ctx context.Context, r *http.Request) (*page, error) {
@@ -268,6 +268,3 @@ func sentence(text string) string {
 	}
 	return text
 }
-
-// Tabular reports whether there are too many replica sets to draw their topologies.
-func (p *page) Tabular() bool { return len(p.Sets) > maxDetailedSets }

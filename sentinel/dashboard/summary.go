@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/vedette-ha/vedette/internal/diagnosis"
-	"github.com/vedette-ha/vedette/internal/text/plural"
 	"github.com/vedette-ha/vedette/internal/topology"
 	"github.com/vedette-ha/vedette/sentinel/overview"
 )
@@ -47,17 +46,15 @@ func (p *page) Banner() banner {
 	if b.Tone, b.State = toneOf(health), healthText(health); b.Writes.Health == diagnosis.Down {
 		b.Tone = "bad"
 	}
-	problems := len(slices.DeleteFunc(p.Findings(), func(f diagnosis.Finding) bool { return f.Health == diagnosis.Healthy }))
-	switch {
+	switch cause := diagnosis.Headline(p.Cards()); {
+	case cause != "":
+		if b.Text = strings.TrimSuffix(cause, "."); b.Tone == "ok" {
+			b.Tone, b.State = "warn", b.State+diagnosis.Caveat(p.Findings()...)
+		}
 	case len(p.Sets) > 1:
 		b.Text = fmt.Sprintf("%d of %d replica sets are healthy", numHealthy, len(p.Sets))
-	case problems > 0:
-		b.Text = p.Sets[0].Name + " has " + plural.Count(problems, "problem")
 	default:
 		b.Text = p.Sets[0].Name + " has no problems"
-	}
-	if caveat := diagnosis.Caveat(p.Findings()...); b.Tone == "ok" && caveat != "" {
-		b.Tone, b.Text = "warn", b.Text+caveat
 	}
 	if loss != "" {
 		if b.Text += "; " + loss; b.Tone == "ok" {
@@ -85,22 +82,27 @@ func (p *page) keepWorst(worst *diagnosis.Verdict, v diagnosis.Verdict, name str
 	}
 }
 
-// Findings returns the findings of the page's replica sets, most important first. One that several sets share
-// appears once.
-func (p *page) Findings() []diagnosis.Finding {
-	var all []diagnosis.Finding
-	seen := map[[2]string]bool{}
+// Findings returns the findings of the page's replica sets, most important first.
+func (p *page) Findings() (all []diagnosis.Finding) {
 	for i := range p.Sets {
-		for _, f := range p.Sets[i].Findings {
-			if key := [...]string{f.Master, f.Steady()}; !seen[key] {
-				seen[key], all = true, append(all, f)
-			}
-		}
-	}
-	if len(p.Sets) == 1 {
-		return all
+		all = append(all, p.Sets[i].Findings...)
 	}
 	return diagnosis.Merge(all)
+}
+
+// Cards returns the findings for display.
+func (p *page) Cards() []diagnosis.Card { return diagnosis.Fold(p.Findings()) }
+
+// badgeOf returns the class of a replica set's badge, which has the color of its banner.
+func badgeOf(m overview.Master) overview.Status {
+	switch {
+	case m.Status == overview.StatusFailover:
+	case m.Health >= diagnosis.Down, diagnosis.WriteVerdict(factsOf(&m), m.Findings).Health == diagnosis.Down:
+		return overview.StatusDown
+	case m.Status == overview.StatusOK && m.RecentLoss.Label() != "":
+		return overview.StatusAtRisk
+	}
+	return m.Status
 }
 
 // Notes returns the lines of SENTINEL WHY that no finding or timeline on the page repeats.

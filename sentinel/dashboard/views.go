@@ -6,12 +6,14 @@ import (
 	"slices"
 
 	"github.com/vedette-ha/vedette/internal/desired"
+	"github.com/vedette-ha/vedette/internal/topology"
 	"github.com/vedette-ha/vedette/sentinel/overview"
 )
 
 // privateSource is optionally implemented by a [Source]; see proxySource. Only a reader who has logged in may
 // see its results.
 type privateSource interface {
+	PrivateTimeline(ctx context.Context, name string) ([]topology.Change, error)
 	// PrivateMaster is like [Source.Master], but the findings name keys and clients.
 	PrivateMaster(ctx context.Context, name string) (overview.Master, error)
 	Inventory(ctx context.Context, name string) (desired.Inventory, error)
@@ -73,7 +75,7 @@ func (d *dashboard) addHistory(ctx context.Context, r *http.Request, p *page) er
 		return err
 	}
 	p.Charts = drawCharts(&history, p.Range, p.State.At)
-	p.Changes, err = source.Timeline(ctx, p.Master.Name)
+	p.Changes, err = timelineFor(ctx, p, source)
 	p.Changes = p.Changes[:min(len(p.Changes), latestChanges)]
 	return err
 }
@@ -93,7 +95,7 @@ func (d *dashboard) tabPage(t tab) builder {
 		case !hasTraffic || !hasPrivate:
 			p.Message = "This sentinel does not provide this view."
 		case t.Path == "/timeline":
-			p.Changes, err = traffic.Timeline(ctx, p.Master.Name)
+			p.Changes, err = timelineFor(ctx, p, traffic)
 		case t.Path == "/workload" || t.Path == "/slowlog":
 			p.Busiest, err = traffic.Busiest(ctx, p.Master.Name)
 		default:
@@ -116,4 +118,12 @@ type inventoryTable struct {
 // uniform reports whether all servers have the same value.
 func uniform(r desired.InventoryRow) bool {
 	return r.Drift == nil && len(slices.Compact(slices.Clone(r.Values))) == 1
+}
+
+// timelineFor returns the changes of p.Master, with users and authors if the reader has logged in.
+func timelineFor(ctx context.Context, p *page, source trafficSource) ([]topology.Change, error) {
+	if private, ok := source.(privateSource); ok && p.LoggedIn {
+		return private.PrivateTimeline(ctx, p.Master.Name)
+	}
+	return source.Timeline(ctx, p.Master.Name)
 }

@@ -20,10 +20,10 @@ const (
 // Cluster renders the status of a Redis Cluster: problems first, then the shards, then hints.
 func Cluster(c *admin.Cluster, s Style) []string {
 	p := &admin.Snapshot{At: c.At, Health: c.Health, Warnings: c.Warnings}
-	lines := []string{s.headline(p), ""}
-	n := countProblems(p)
-	if n > 0 {
-		lines = append(append(lines, s.warnings(p, p.Warnings[:n])...), "")
+	lines := s.headline(p)
+	alarms, hints := p.Cards()
+	if len(alarms) > 0 {
+		lines = append(append(lines, s.warnings(p, alarms)...), "")
 	}
 	nodes := 0
 	for i := range c.Shards {
@@ -35,8 +35,8 @@ func Cluster(c *admin.Cluster, s Style) []string {
 		table = append(table, shardRows(&c.Shards[i], len(c.Shards) > maxDetailedShards)...)
 	}
 	lines = append(lines, s.rows("", table)...)
-	if n < len(p.Warnings) {
-		lines = append(append(lines, ""), s.warnings(p, p.Warnings[n:])...)
+	if len(hints) > 0 {
+		lines = append(append(lines, ""), s.warnings(p, hints)...)
 	}
 	return lines
 }

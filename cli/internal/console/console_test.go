@@ -48,7 +48,7 @@ func TestScreens(t *testing.T) {
 				if strings.Contains(text, "\x1b") || !strings.Contains(text, `my\x1b[2Jmaster`) {
 					t.Error("the master name is not escaped")
 				}
-				if !strings.HasPrefix(lines[0], "DEGRADED: 1 problem") || !strings.Contains(lines[2], "10.0.0.3:6379") {
+				if !strings.HasPrefix(lines[0], "DEGRADED: The replica 10.0.0.3") || !strings.Contains(lines[2], "10.0.0.3:6379") {
 					t.Error("problems are not shown first")
 				}
 				for _, line := range lines {

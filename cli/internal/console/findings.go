@@ -16,7 +16,7 @@ func Findings(findings []audit.Finding, s Style) (lines []string) {
 	for _, f := range findings {
 		counts[f.Grade]++
 		if f.Running {
-			lines = append(lines, s.warnings(&admin.Snapshot{At: time.Now()}, []admin.Warning{{Health: diagnosis.Health(f.Grade), Text: f.Text, Advice: f.Remedy}})...)
+			lines = append(lines, s.warnings(&admin.Snapshot{At: time.Now()}, diagnosis.Fold([]admin.Warning{{Health: diagnosis.Health(f.Grade), Text: f.Text, Advice: f.Remedy}}))...)
 			lines = append(lines, "")
 			continue
 		}

@@ -7,6 +7,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/vedette-ha/vedette/internal/admin"
+	"github.com/vedette-ha/vedette/internal/diagnosis"
 	"github.com/vedette-ha/vedette/internal/text/human"
 )
 
@@ -32,9 +33,9 @@ type Event struct {
 // as fit, and the key bindings.
 func (v *Live) Lines(s Style) []string {
 	p := v.Snapshot
-	lines := []string{s.headline(p), ""}
-	if n := countProminent(p); n > 0 {
-		lines = append(append(lines, v.warningLines(s, p.Warnings[:n])...), "")
+	lines := s.headline(p)
+	if alarms, _ := p.Cards(); len(alarms) > 0 {
+		lines = append(append(lines, v.warningLines(s, alarms)...), "")
 	}
 	for i := range p.Masters {
 		if i != v.Focus {
@@ -75,7 +76,8 @@ func (v *Live) keyHelp() string {
 // Command returns the command of the most important finding that has one, or "".
 func (v *Live) Command() string {
 	if p := v.Snapshot; p != nil {
-		for _, w := range p.Warnings[:countProminent(p)] {
+		alarms, _ := p.Cards()
+		for _, w := range alarms {
 			if w.Command != "" {
 				return admin.Printable(w.Command)
 			}
@@ -112,7 +114,7 @@ func (s Style) serviceLines(m *admin.Master) []string {
 // Warnings may take up at most a third of the screen.
 const warningsHeightDivisor = 3
 
-func (v *Live) warningLines(s Style, list []admin.Warning) []string {
+func (v *Live) warningLines(s Style, list []diagnosis.Card) []string {
 	lines := s.warnings(v.Snapshot, list)
 	limit := max(2, v.Height/warningsHeightDivisor)
 	if len(lines) <= limit {

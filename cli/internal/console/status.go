@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/vedette-ha/vedette/internal/admin"
 	"github.com/vedette-ha/vedette/internal/diagnosis"
@@ -19,10 +20,10 @@ const maxDetailedMasters = 3
 
 // Status renders the output of `vedette status`: problems, replica sets, sentinels, then hints.
 func Status(p *admin.Snapshot, s Style) []string {
-	lines := []string{s.headline(p), ""}
-	n := countProminent(p)
-	if n > 0 {
-		lines = append(append(lines, s.warnings(p, p.Warnings[:n])...), "")
+	alarms, hints := p.Cards()
+	lines := s.headline(p)
+	if len(alarms) > 0 {
+		lines = append(append(lines, s.warnings(p, alarms)...), "")
 	}
 	var brief [][]cell
 	for i := range p.Masters {
@@ -36,19 +37,20 @@ func Status(p *admin.Snapshot, s Style) []string {
 	if len(brief) > 0 {
 		lines = append(append(lines, s.rows("", brief)...), "")
 	}
-	lines = append(lines, s.sentinels(p)...)
-	if n < len(p.Warnings) {
-		lines = append(append(lines, ""), s.warnings(p, p.Warnings[n:])...)
+	if len(p.Sentinels) > 0 {
+		lines = append(lines, s.sentinels(p)...)
+	} else {
+		lines = append(lines, s.paint(dim, "For the servers and sentinels, run vedette status on a data host."))
+	}
+	if len(hints) > 0 {
+		lines = append(append(lines, ""), s.warnings(p, hints)...)
 	}
 	return lines
 }
 
-func (s Style) headline(p *admin.Snapshot) string {
-	word := strings.ToUpper(p.Health.String())
-	text := ""
-	if n := countProblems(p); n > 0 {
-		text = fmt.Sprintf(": %d %s", n, plural.Form(n, "problem", "problems"))
-	}
+// headline returns the health with its cause, and a line that is empty unless the time needs it.
+func (s Style) headline(p *admin.Snapshot) []string {
+	word, text := strings.ToUpper(p.Health.String()), ""
 	c := healthColor(p.Health)
 	if label := recentLoss(p).Label(); label != "" {
 		text += ", " + label
@@ -63,28 +65,17 @@ func (s Style) headline(p *admin.Snapshot) string {
 		clock = clock.In(s.Zone)
 	}
 	stamp := clock.Format("Mon 2 Jan 15:04:05 MST")
-	pad := max(1, s.width()-len(word)-len(text)-len(stamp))
-	return s.paint(c, word) + text + strings.Repeat(" ", pad) + s.paint(dim, stamp)
-}
-
-// countProblems returns the number of warnings that are not hints. They sort first.
-func countProblems(p *admin.Snapshot) (n int) {
-	for _, w := range p.Warnings {
-		if w.Health > admin.Healthy {
-			n++
-		}
+	alarms, _ := p.Cards()
+	if cause := diagnosis.Headline(alarms); cause != "" {
+		text += ": " + s.localizeTimes(p.At, admin.Printable(cause))
 	}
-	return n
-}
-
-// countProminent returns the number of warnings shown below the headline: the problems, followed by
-// recent data loss and the hints that qualify the headline.
-func countProminent(p *admin.Snapshot) int {
-	n := countProblems(p)
-	for n < len(p.Warnings) && diagnosis.IsProminent(&p.Warnings[n]) {
-		n++
+	if room := s.Width - len(word); s.Width > 0 && utf8.RuneCountInString(text) > room { // the first card has the rest
+		text = string([]rune(text)[:max(0, room-1)]) + "…"
 	}
-	return n
+	if pad := s.width() - len(word) - len(text) - len(stamp); pad > 0 {
+		return []string{s.paint(c, word) + text + strings.Repeat(" ", pad) + s.paint(dim, stamp), ""}
+	}
+	return []string{s.paint(c, word) + text, strings.Repeat(" ", max(0, s.width()-len(stamp))) + s.paint(dim, stamp)}
 }
 
 func recentLoss(p *admin.Snapshot) (total topology.LossTotal) {
@@ -146,7 +137,7 @@ func (s Style) master(p *admin.Snapshot, m *admin.Master) []string {
 		table = append(table, proxyRow(&m.Proxies[i], m.Addr))
 	}
 	for _, gone := range m.GoneProxies {
-		table = append(table, []cell{{"proxy", plain}, {admin.Printable(gone.Addr), plain}, {"gone", red}, {"last seen " + human.Duration(p.At.Sub(gone.LastSeen)) + " ago", plain}})
+		table = append(table, []cell{{"proxy", plain}, {admin.Printable(gone.Label()), plain}, {"gone", red}, {"last seen " + human.Duration(p.At.Sub(gone.LastSeen)) + " ago", plain}})
 	}
 	lines = append(lines, s.rows(gap, table)...)
 	for _, c := range diagnosis.ListedChanges(p.At, m.Changes) {
@@ -194,7 +185,7 @@ func proxyRow(p *topology.Proxy, master string) []cell {
 	if p.ReadPort != 0 {
 		text += fmt.Sprintf(", read port %d", p.ReadPort)
 	}
-	return []cell{{"proxy", plain}, {admin.Printable(p.Addr), plain}, state, {text, plain}}
+	return []cell{{"proxy", plain}, {admin.Printable(p.Label()), plain}, state, {text, plain}}
 }
 
 func masterState(m *admin.Master) cell {
@@ -362,18 +353,28 @@ func sentinelRow(x *admin.Sentinel) []cell {
 	return []cell{{withZone(sentinelAddr(x), x.Zone), plain}, sentinelState(x), {role, plain}, {note, yellow}}
 }
 
-// warnings renders each warning followed by its remedy.
-func (s Style) warnings(p *admin.Snapshot, list []admin.Warning) (lines []string) {
+// warnings renders each cause with its effects, its evidence and its remedy.
+func (s Style) warnings(p *admin.Snapshot, list []diagnosis.Card) (lines []string) {
+	const maxEffects = 5
+	describe := func(set, text string) string {
+		if set != "" && len(p.Masters) > 1 {
+			text = set + ": " + text
+		}
+		return s.localizeTimes(p.At, admin.Printable(text))
+	}
 	for _, w := range list {
 		mark, c := "!", healthColor(max(w.Health, admin.Degraded))
-		if w.Health == admin.Healthy && !diagnosis.IsProminent(&w) {
+		if !w.IsAlarm() {
 			mark, c = "-", dim
 		}
-		text := s.localizeTimes(p.At, admin.Printable(w.Text))
-		if w.Master != "" && len(p.Masters) > 1 {
-			text = admin.Printable(w.Master) + ": " + text
+		lines = append(lines, s.rows("", [][]cell{{{mark, c}, {describe(w.Master, w.Text), plain}}})...)
+		for i, effect := range w.Effects {
+			if i == maxEffects {
+				lines = append(lines, s.rows("   ", [][]cell{{{"+", c}, {fmt.Sprintf("%d more; see --json", len(w.Effects)-i), plain}}})...)
+				break
+			}
+			lines = append(lines, s.rows("   ", [][]cell{{{"+", c}, {describe(effect.Master, effect.EffectText()), plain}}})...)
 		}
-		lines = append(lines, s.rows("", [][]cell{{{mark, c}, {text, plain}}})...)
 		for _, evidence := range w.Evidence {
 			lines = append(lines, s.rows("   ", [][]cell{{{"*", dim}, {admin.Printable(evidence), dim}}})...)
 		}

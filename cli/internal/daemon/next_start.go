@@ -80,6 +80,12 @@ func (p *process) watchLifecycle(ctx context.Context, check func(context.Context
 	if check != nil {
 		unit, root := startcheck.FindUnit(systemd.UnitDirs(), os.Args), os.DirFS("/")
 		go recorder.CheckStart(ctx, func(ctx context.Context) error {
+			if name := unit.Disabled(); name != "" && os.Getenv("INVOCATION_ID") != "" {
+				// Older tools take this class for a hint, so that it prevents no restart.
+				recorder.Hold(info.SignalNotEnabled, info.SignalProbe, info.Example{File: name, Text: "its unit is not enabled"})
+			} else {
+				recorder.Release(info.SignalNotEnabled)
+			}
 			return cmp.Or(check(ctx), unit.Check(ctx, p.binary), pressure.CheckTaskLimit(root))
 		})
 		go recorder.WatchHost(ctx, root)

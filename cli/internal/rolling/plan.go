@@ -97,7 +97,7 @@ func (s *state) ready(o *Policy) error {
 	for i := range s.Warnings {
 		w := &s.Warnings[i]
 		accepted := o.AllowDowntime && w.Is(diagnosis.KindNoSpareInSync, diagnosis.KindNoReplica) || s.excludedOnPurpose(w)
-		if w.Health > admin.Healthy && !w.CountsRecentEvents() && !accepted && !slices.Contains(o.Ignore, w.Kind) {
+		if w.Health > admin.Healthy && !w.CountsRecentEvents() && !w.IsDeviation() && !accepted && !slices.Contains(o.Ignore, w.Kind) {
 			return fmt.Errorf("%s (finding %q)", w.Line(), w.Kind)
 		}
 	}

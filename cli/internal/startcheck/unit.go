@@ -106,3 +106,14 @@ func checkAccount(settings map[string]string) error {
 	}
 	return nil
 }
+
+// Disabled returns the name of the unit if no target wants it, so that it would not start at boot. u may be nil.
+func (u *Unit) Disabled() string {
+	if u == nil || slices.ContainsFunc(u.dirs, func(dir string) bool {
+		links, _ := filepath.Glob(filepath.Join(dir, "*.*", u.name)) // in a directory such as multi-user.target.wants
+		return len(links) > 0
+	}) {
+		return ""
+	}
+	return u.name
+}

@@ -87,14 +87,14 @@ func (fc *faultCase) test(s *harness.Set, http string) {
 		return nil
 	})
 	s.T.Log(first.Line())
+	if first.Command != "" {
+		runShell(s, first.Command, nil)
+	}
 	if fc.fix != nil {
 		fc.fix(s)
 	}
-	for _, command := range first.Commands {
-		runShell(s, command, fc.placeholders)
-	}
-	if fc.fix == nil && len(first.Commands) == 0 {
-		s.T.Error("the finding suggests no command")
+	for _, step := range stepsOf(first) {
+		runShell(s, step, fc.placeholders)
 	}
 	s.AwaitHealthy()
 }
@@ -218,7 +218,7 @@ func TestLongPartitionedSentinel(t *testing.T) {
 	awaitOutput(t, n.Hosts[1], "vedette status", 0, "HEALTHY", s.Servers[1].Addr()+"  in sync", s.Servers[2].Addr()+"  in sync")
 	for _, host := range []int{2, 0} { // a replica's host, then the master's
 		n.Partition(host)
-		out := awaitOutput(t, n.Hosts[host], "vedette status", 3, "CUT OFF: 1 problem ", "This sentinel ("+s.Sentinels[host].Addr()+")")
+		out := awaitOutput(t, n.Hosts[host], "vedette status", 3, "CUT OFF: This sentinel ("+s.Sentinels[host].Addr()+")")
 		if strings.Contains(out, "takeover") {
 			t.Errorf("the partitioned host suggests a takeover:\n%s", out)
 		}
@@ -226,12 +226,12 @@ func TestLongPartitionedSentinel(t *testing.T) {
 		if !strings.Contains(strings.Join(strings.Fields(out), " "), advice) {
 			t.Errorf("no %q in\n%s", advice, out)
 		}
-		health := "DEGRADED: 1 problem "
+		health := "DEGRADED: "
 		if host == 0 { // a partitioned master may have accepted writes
-			health = "DEGRADED: 1 problem, writes possibly lost "
+			health = "DEGRADED, writes possibly lost: "
 		}
 		// The expected output may appear only after a Raft election.
-		awaitOutput(t, n.Hosts[1], advice, 1, health, "The host "+n.IPs[host]+" is unreachable")
+		awaitOutput(t, n.Hosts[1], advice, 1, health+"The host "+n.IPs[host]+" is unreachable")
 		n.Heal()
 		awaitOutput(t, n.Hosts[host], "vedette status", 0, "HEALTHY")
 	}
@@ -249,10 +249,10 @@ func TestLongQuorumOfFive(t *testing.T) {
 	}
 	awaitOutput(t, n.Hosts[0], "vedette status", 1, "The quorum is 5, and there are only 3 sentinels")
 	var p admin.Snapshot
-	if err := json.Unmarshal([]byte(awaitOutput(t, n.Hosts[0], "vedette status --json", 1)), &p); err != nil || len(p.Warnings[0].Commands) != 3 {
+	if err := json.Unmarshal([]byte(awaitOutput(t, n.Hosts[0], "vedette status --json", 1)), &p); err != nil || len(stepsOf(p.Warnings[0])) != 3 {
 		t.Fatalf("%+v %v", p.Warnings, err)
 	}
-	for _, command := range p.Warnings[0].Commands {
+	for _, command := range stepsOf(p.Warnings[0]) {
 		awaitOutput(t, n.Hosts[0], command, 0, "OK")
 	}
 	awaitOutput(t, n.Hosts[0], "vedette status", 0, "HEALTHY")
@@ -277,4 +277,12 @@ func awaitOutput(t *testing.T, host harness.Host, command string, want int, text
 	})
 	t.Log("\n" + out)
 	return out
+}
+
+// stepsOf returns the commands that a finding's prose leaves to the operator's judgment.
+func stepsOf(w admin.Warning) []string {
+	if parts := strings.Split(w.Remedy, "`"); len(parts) == 3 {
+		return strings.Split(parts[1], "; ")
+	}
+	return nil
 }

@@ -71,7 +71,7 @@ func (s *Set) Timeline() topology.Timeline { return s.changes }
 func (s *Set) Anonymous(since time.Time) []topology.Change {
 	changes := s.changes.Recent(since)
 	for i := range changes {
-		changes[i].By = ""
+		changes[i].RemoveClientData()
 	}
 	return changes
 }

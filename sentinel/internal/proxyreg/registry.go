@@ -68,10 +68,11 @@ func (reg *Registry) Group(name string) *Group { return reg.groups[name] }
 // Group holds the proxies of one master.
 type Group struct {
 	members map[string]*Registration // by proxy ID
-	gone    []*Registration          // vanished, oldest first
-	ports   map[string]*proxyPort    // of the peers' proxies, by sentinel ID
-	Order   proxymsg.DrainOrder      // set by a drain, and sent in reply to each heartbeat
-	changed chan struct{}            // closed by Notify; nil unless a drain waits
+	gone    []*Registration          // vanished or stopped, oldest first
+	created time.Time
+	ports   map[string]*proxyPort // of the peers' proxies, by sentinel ID
+	Order   proxymsg.DrainOrder   // set by a drain, and sent in reply to each heartbeat
+	changed chan struct{}         // closed by Notify; nil unless a drain waits
 }
 
 // NextChange returns a channel that the next call of Notify closes. g may be nil.
@@ -99,16 +100,20 @@ type Registration struct {
 	at       time.Time
 	Session  int64 // CLIENT ID of the heartbeat's connection
 	Embedded bool  // the heartbeat came from this process
+
+	name        string // in the roster, now or formerly
+	lastClients int    // before it began to shut down
 }
 
 // Register records a heartbeat, and returns the master's drain order. Its error is a reply for the proxy.
 func (reg *Registry) Register(name string, r *Registration) (proxymsg.DrainOrder, error) {
 	r.at = time.Now()
-	g := reg.groups[name]
-	if g == nil {
-		maps.DeleteFunc(reg.groups, func(name string, _ *Group) bool { return !reg.cfg.Monitored(name) })
-		g = &Group{members: map[string]*Registration{}, ports: map[string]*proxyPort{}}
-		reg.groups[name] = g
+	g := reg.ensureGroup(name)
+	if old := g.members[r.ID]; old != nil {
+		r.name, r.lastClients = old.name, old.lastClients
+	}
+	if !r.Leaving {
+		r.lastClients = r.Clients
 	}
 	if g.members[r.ID] == nil && len(reg.Live(name)) >= MaxProxies {
 		return proxymsg.DrainOrder{}, errTooManyProxies
@@ -123,6 +128,14 @@ func (reg *Registry) Register(name string, r *Registration) (proxymsg.DrainOrder
 	g.gone = slices.DeleteFunc(g.gone, func(old *Registration) bool { return old.Host == r.Host && old.Port == r.Port })
 	g.Notify()
 	return g.Order, nil
+}
+
+func (reg *Registry) ensureGroup(name string) *Group {
+	if reg.groups[name] == nil {
+		maps.DeleteFunc(reg.groups, func(name string, _ *Group) bool { return !reg.cfg.Monitored(name) })
+		reg.groups[name] = &Group{members: map[string]*Registration{}, ports: map[string]*proxyPort{}, created: time.Now()}
+	}
+	return reg.groups[name]
 }
 
 // Live returns a master's proxies, after dropping those that have disconnected or expired.
@@ -166,10 +179,9 @@ func (reg *Registry) Gone(name string) (list []topology.Proxy) {
 		return nil
 	}
 	reg.Live(name)
-	g.gone = slices.DeleteFunc(g.gone, func(r *Registration) bool { return time.Since(r.at) > goneFor })
 	for _, r := range g.gone {
 		p := reg.describe(r)
-		if sentinelRemoved := r.Sentinel != p.Sentinel; !sentinelRemoved && time.Since(r.at) >= GoneAfter {
+		if sentinelRemoved := r.Sentinel != p.Sentinel; !sentinelRemoved && !r.Leaving && time.Since(r.at) >= GoneAfter && time.Since(r.at) <= goneFor {
 			p.LastSeen = reg.cfg.Wall(r.at).Round(0)
 			list = append(list, p)
 		}
@@ -179,7 +191,7 @@ func (reg *Registry) Gone(name string) (list []topology.Proxy) {
 
 // noteEnded is called with a registration that has expired. Older proxies cannot say that they are leaving.
 func (g *Group) noteEnded(r *Registration) {
-	if r.Probe != nil && !r.Leaving {
+	if r.Probe != nil && (!r.Leaving || r.Sentinel == "") {
 		g.gone = append(g.gone[max(0, len(g.gone)+1-maxGoneProxies):], r)
 	}
 }
@@ -187,7 +199,7 @@ func (g *Group) noteEnded(r *Registration) {
 func (reg *Registry) describe(r *Registration) topology.Proxy {
 	p := topology.Proxy{ID: r.ID, Addr: net.JoinHostPort(r.Host, strconv.Itoa(r.Port)), ReadPort: r.ReadPort,
 		Version: r.Version, Master: r.Master, Clients: r.Clients, Waiting: r.Waiting, Local: r.Local, Embedded: r.Embedded,
-		LinkFault: topology.LinkFault(r.LinkFault), BundleSerial: r.BundleSerial}
+		LinkFault: topology.LinkFault(r.LinkFault), BundleSerial: r.BundleSerial, Name: r.name}
 	if r.Embedded || reg.cfg.Peer(r.Sentinel).Known {
 		p.Sentinel = r.Sentinel
 	}
@@ -202,7 +214,7 @@ func ParseHeartbeat(text []byte) (h proxymsg.Heartbeat, err error) {
 	invalid := func(s string) bool { return len(s) > proxymsg.MaxText || resp.Printable(s) != s }
 	switch {
 	case len(text) > maxHeartbeatBytes || json.Unmarshal(text, &h) != nil,
-		!parse.IsWord(h.ID) || slices.ContainsFunc([]string{h.ID, h.Host, h.Version, h.Master, h.Drain}, invalid),
+		!parse.IsWord(h.ID) || slices.ContainsFunc([]string{h.ID, h.Host, h.Hostname, h.Version, h.Master, h.Drain}, invalid),
 		slices.ContainsFunc([]string{h.LinkFault.Cause, h.LinkFault.Relay, h.LinkFault.RelayFault}, invalid),
 		min(h.Port, h.ReadPort, h.Clients, h.Waiting) < 0 || max(h.Port, h.ReadPort) > math.MaxUint16,
 		invalid(h.Sentinel) || h.Probe != nil && (invalid(h.Probe.Result) || invalid(h.Probe.Detail)),

@@ -42,7 +42,7 @@ func (r *Reconciler) Prepare(ctx context.Context, group string, change desired.C
 	case err != nil:
 		return nil, fmt.Errorf("%w: %s", ErrNoMaster, client.Reason(err))
 	}
-	if change.Op == desired.Unset || change.Op == desired.Ignore { // these must work even if the sentinels are locked out
+	if change.Op == desired.Unset || change.Op == desired.Ignore || change.Op == desired.SetRoster { // these must work even if the sentinels are locked out
 		return first.State.Next(change, desired.Deployment{})
 	}
 	servers, err := r.readAll(ctx, sets)

@@ -1,0 +1,52 @@
+package proxyreg
+
+import (
+	"fmt"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/vedette-ha/vedette/internal/desired"
+	"github.com/vedette-ha/vedette/internal/proxymsg"
+)
+
+func TestAbsentProxies(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		reg := newRegistry()
+		roster := desired.Roster{Processes: []desired.Process{{Role: "proxy", Addr: "app1:1", Hostname: "a"}, {Role: "proxy", Addr: "app2:1", Hostname: "b"}}}
+		expect := func(want string) {
+			t.Helper()
+			got := ""
+			for _, p := range reg.Absent("m", roster) {
+				got += fmt.Sprint(p.Label(), " ", p.Stopped, p.Clients, ";")
+			}
+			if got != want {
+				t.Errorf("got %q, want %q", got, want)
+			}
+		}
+		beat := func(name string, clients int, leaving bool) {
+			register(t, reg, 0, proxymsg.Heartbeat{ID: name, Host: "ip-" + name, Port: 1, Hostname: name, Local: true, Clients: clients, Leaving: leaving})
+		}
+		expect("") // the sentinel has just started
+		time.Sleep(registerWithin)
+		beat("a", 0, false)
+		beat("unlisted", 7, false)
+		beat("unlisted", 0, true)
+		beat("idle", 0, true)
+		expect("app2:1 false 0;")
+		time.Sleep(GoneAfter - time.Second)
+		beat("a", 0, true)
+		expect("app2:1 false 0;")
+		time.Sleep(GoneAfter - time.Second)
+		beat("b", 2, false)
+		expect("ip-unlisted:1 true 7;") // a may be restarting
+		time.Sleep(time.Minute)
+		expect("ip-unlisted:1 true 7;app1:1 true 0;app2:1 false 2;")
+		roster.Processes = roster.Processes[:1]
+		if expect("ip-unlisted:1 true 7;app1:1 true 0;"); reg.Gone("m") != nil {
+			t.Error("a removed host is still gone")
+		}
+		time.Sleep(goneFor)
+		expect("app1:1 true 0;")
+	})
+}
