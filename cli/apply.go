@@ -34,12 +34,13 @@ func applyCommand(std Streams) *cli.Command {
 			&cli.StringFlag{Name: "rotate", Usage: "add new credentials of a `KIND`: admin, internal or ca"},
 			switchFlag("finish", "with --rotate, revoke the old credentials"),
 			switchFlag("overwrite", "restore the file's settings, users and zones where they were changed outside it"),
+			switchFlag("spread", "spread the masters of the sets and shards evenly over the hosts"),
 			s3CredentialsFlag(),
 			&cli.DurationFlag{Name: "wait", Value: 10 * time.Minute, Usage: "`TIME` allowed for each step, counted from the last progress"},
 			&cli.StringSliceFlag{Name: "ignore", Usage: "restart and remove hosts despite findings of `KIND,...`"},
 			switchFlag("allow-downtime", "proceed although writes stop while a server restarts"),
 			switchFlag("skip-checks", "install on a host although its network, clock, disk or memory fails the checks"),
-			switchFlag("force", "accept a setting that evicts keys or blocks clients, a deleted retention option, or a rotation that locks out a proxy or the backup"),
+			switchFlag("force", "accept a setting that evicts keys or blocks clients, a deleted retention option or set, or a rotation that locks out a proxy or the backup"),
 			switchFlag("accept-outdated", "use an outdated copy of the deployment directory, because the current one is lost"),
 			switchFlag("schema", "print the JSON Schema of the file")),
 		Action: func(c *cli.Context) error {
@@ -64,6 +65,8 @@ After a failure or an interruption, run it again. A second run changes nothing.
         settings: {maxmemory: 4gb, down-after-milliseconds: 3000}
         users: {reports: "+@read +@connection ~orders:*"}
         backup: {host: backup1.example.com, to: s3://backups/orders, keep: 14d}
+      sessions: {kind: cache}
+      events: {shards: 3}
 
 vedette init writes such a file. The secrets are in the deployment directory beside it. If either
 is missing, apply creates it. ssh must log in without a prompt, as root or as a user with sudo.
@@ -94,7 +97,7 @@ func runApply(c *cli.Context, std Streams) (r apply.Result, err error) {
 	o := applyOptions(c, std, "Apply?")
 	o.Policy = rolling.Policy{AllowDowntime: c.Bool("allow-downtime"), Ignore: c.StringSlice("ignore")}
 	o.Renew, o.Overwrite, o.Force, o.SkipChecks = c.Bool("renew"), c.Bool("overwrite"), c.Bool("force"), c.Bool("skip-checks")
-	o.AcceptOutdated = c.Bool("accept-outdated")
+	o.AcceptOutdated, o.Spread = c.Bool("accept-outdated"), c.Bool("spread")
 	if o.Rotation = (plan.Rotation{Kind: bundle.RotationKind(c.String("rotate")), Step: bundle.StepAdd, Early: true}); c.Bool("finish") {
 		o.Rotation.Step, o.Rotation.End = bundle.StepRevoke, true
 	}
@@ -160,11 +163,16 @@ func selectSoftware(c *cli.Context, o *apply.Options) (err error) {
 
 // selectS3Files finds the backup host's keys, if the backup is new or changes.
 func selectS3Files(c *cli.Context, std Streams, d *bundle.Directory, o *apply.Options) error {
-	b, given := o.File.Set.Backup, c.IsSet("s3-credentials")
-	switch usesS3 := b != nil && !b.Spec().IsDirectory(); {
-	case given && !usesS3:
+	var b *deployfile.Backup
+	given := c.IsSet("s3-credentials")
+	for _, set := range o.File.Anchored(d.Spec.Master).Sets() {
+		if old, _ := d.Spec.Set(set.Name); set.Backup != nil && !set.Backup.Spec().IsDirectory() && (given || !set.Backup.Describes(old.Backup)) {
+			b = set.Backup
+		}
+	}
+	if b == nil && given {
 		return usagef("--s3-credentials applies only to a backup to s3://")
-	case !usesS3 || !given && b.Describes(d.Spec.Backup):
+	} else if b == nil {
 		return nil
 	}
 	files, notes, err := s3Files(c, d, b.Spec())

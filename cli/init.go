@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -302,8 +303,11 @@ func saveDeployment(d *bundle.Directory, renew bool) error {
 	return d.Save(time.Now(), renew)
 }
 
-func validateBundle(b *bundle.Bundle) error {
-	return errors.Join(validateConf(service.Server, string(b.Files[bundle.ServerConf])), validateConf(service.Sentinel, string(b.Files[bundle.SentinelConf])))
+func validateBundle(b *bundle.Bundle) (err error) {
+	for _, i := range b.OwnInstances() {
+		err = cmp.Or(err, validateConf(service.Server, string(b.Files[i.File(bundle.ServerConf)])))
+	}
+	return errors.Join(err, validateConf(service.Sentinel, string(b.Files[bundle.SentinelConf])))
 }
 
 func printInstallSteps(std Streams, d *bundle.Directory, hosts []string) {

@@ -39,8 +39,14 @@ const backupIntro = "Start the backups on one host that is not a data server:"
 
 // printBackupStep prints intro and how to install the backup bundle, if there is one.
 func printBackupStep(std Streams, d *bundle.Directory, intro ...string) {
-	if d.Spec.Backup != nil {
-		_ = printLines(std.Out, slices.Concat([]string{""}, intro, []string{installLine("BACKUP-HOST", d.BackupBundlePath())})) // fails only if the output is closed
+	var lines []string
+	for _, set := range d.Spec.Sets() {
+		if set.Backup != nil {
+			lines = append(lines, installLine("BACKUP-HOST", d.BackupBundlePath(set.Name)))
+		}
+	}
+	if len(lines) > 0 {
+		_ = printLines(std.Out, slices.Concat([]string{""}, intro, lines)) // fails only if the output is closed
 	}
 }
 
@@ -60,7 +66,7 @@ func addBackupBundle(c *cli.Context, std Streams, d *bundle.Directory) error {
 	if err := saveDeployment(d, false); err != nil {
 		return err
 	}
-	printLinef(std.Out, "Wrote %s. Back up %s again: a rebuild needs its current files.", d.BackupBundlePath(), d.Path)
+	printLinef(std.Out, "Wrote %s. Back up %s again: a rebuild needs its current files.", d.BackupBundlePath(d.Spec.Master), d.Path)
 	printBackupStep(std, d, append(notes, backupIntro)...)
 	return nil
 }

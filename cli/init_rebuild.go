@@ -3,7 +3,9 @@ package cli
 import (
 	"cmp"
 	"errors"
+	"flag"
 	"fmt"
+	"maps"
 	"os"
 	"slices"
 	"strings"
@@ -12,6 +14,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/vedette-ha/vedette/backup"
+	"github.com/vedette-ha/vedette/internal/desired"
 	"github.com/vedette-ha/vedette/internal/reference/bundle"
 )
 
@@ -19,7 +22,7 @@ import (
 
 func rebuildFlags() []cli.Flag {
 	return []cli.Flag{
-		&cli.StringFlag{Name: "from", DefaultText: "that of --backup", Usage: "backup `LOCATION` to rebuild from"},
+		&cli.GenericFlag{Name: "from", Value: new(repeated), DefaultText: "that of --backup", Usage: "backup `LOCATION` to rebuild from; with several sets, SET=LOCATION, which may be repeated"},
 		&cli.StringFlag{Name: "at", DefaultText: "the latest", Usage: "rebuild with the data as of `TIME`, as in vedette restore"},
 		&cli.StringFlag{Name: "config-at", DefaultText: "the latest", Usage: "rebuild with the users and settings as of `TIME`"},
 		identityFlag(), workDirFlag(),
@@ -31,20 +34,26 @@ type rebuilding struct {
 	c            *cli.Context
 	std          Streams
 	d            *bundle.Directory
-	old          bundle.Directory // d as it was opened
-	store        *backup.Store
+	old          bundle.Directory         // d as it was opened
+	stores       map[string]*backup.Store // by set
+	packed       map[string]*os.File      // the data of each, except in a dry run
 	progress     *progressLine
 	at, configAt time.Time
 }
 
 func rebuildDeployment(c *cli.Context, std Streams, d *bundle.Directory, hosts []bundle.Host) error {
-	r := &rebuilding{c: c, std: std, d: d, old: *d, progress: newProgressLine(std.Err)}
+	r := &rebuilding{c: c, std: std, d: d, old: *d, progress: newProgressLine(std.Err), stores: map[string]*backup.Store{}, packed: map[string]*os.File{}}
+	defer func() {
+		for _, f := range r.packed {
+			f.Close()
+		}
+	}()
 	defer r.progress.clear()
 	notes, err := r.parse(hosts)
 	if err != nil {
 		return err
 	}
-	plan, packed, err := r.prepare(hosts)
+	plan, err := r.prepare(hosts)
 	if r.progress.clear(); err != nil {
 		return interrupted(c.Context, fmt.Errorf("%w\nNothing was changed", err), std)
 	}
@@ -52,8 +61,7 @@ func rebuildDeployment(c *cli.Context, std Streams, d *bundle.Directory, hosts [
 		r.say("", "Dry run: nothing was changed.")
 		return nil
 	}
-	defer packed.Close()
-	if err := plan.Save(packed, time.Now()); err != nil {
+	if err := plan.Save(r.packed, time.Now()); err != nil {
 		return fmt.Errorf("%w\nThe bundles are incomplete. Fix that, and run this command again", err)
 	}
 	r.printSteps(notes)
@@ -83,27 +91,52 @@ func (r *rebuilding) parse(hosts []bundle.Host) (notes []string, err error) {
 			}
 		}
 	}
-	location := c.String("from")
-	if !c.IsSet("from") && spec.Backup != nil {
-		location = spec.Backup.Location
-	} else if !c.IsSet("from") {
-		location = cmp.Or(c.String("backup"), os.Getenv(locationVariable))
-	}
-	if location == "" {
+	locations := r.locations()
+	if len(locations) == 0 || slices.Contains(slices.Collect(maps.Values(locations)), "") {
 		return nil, usagef("%s names no backup location: pass it in --from", r.d.Path)
 	}
 	// Before openStore adds the directory's options and files to the flags and the environment.
 	if notes, err = applyBackupFlags(c, r.d); err != nil {
 		return nil, err
 	}
-	return notes, r.openStore(location)
+	for _, set := range spec.Sets() {
+		if location, exists := locations[set.Name]; exists && err == nil {
+			err = r.openStore(set, location)
+		}
+	}
+	return notes, err
+}
+
+// locations returns where the sets' backups are. A set without one starts empty.
+func (r *rebuilding) locations() map[string]string {
+	spec, locations := &r.old.Spec, map[string]string{}
+	if location := cmp.Or(r.c.String("backup"), os.Getenv(locationVariable)); location != "" && len(spec.Others) == 0 {
+		locations[spec.Master] = location
+	}
+	for _, set := range spec.Sets() {
+		if set.Backup != nil {
+			locations[set.Name] = set.Backup.Location
+		}
+	}
+	for _, from := range repeatedValues(r.c, "from") {
+		name, location, named := strings.Cut(from, "=")
+		if _, exists := spec.Set(name); !named || !exists {
+			name, location = spec.Master, from
+		}
+		locations[name] = location
+	}
+	return locations
 }
 
 // openStore opens a location with the directory's key, store options and S3 keys, unless others are given.
-func (r *rebuilding) openStore(location string) (err error) {
+func (r *rebuilding) openStore(set bundle.Set, location string) (err error) {
 	has := func(file string) bool { _, err := os.Stat(r.d.File(file)); return err == nil }
-	if b := r.old.Spec.Backup; b != nil {
-		err = useStoreSettings(r.c, b.Store)
+	own := flag.NewFlagSet("", flag.ContinueOnError) // the sets may have different stores
+	for name, value := range cmp.Or(set.Backup, new(bundle.BackupSpec)).Store {
+		if !r.c.IsSet(name) {
+			own.String(name, "", "")
+			err = cmp.Or(err, own.Set(name, value))
+		}
 	}
 	if has(bundle.IdentityFile) {
 		err = cmp.Or(err, r.c.Set("identity", r.d.File(bundle.IdentityFile)))
@@ -117,34 +150,37 @@ func (r *rebuilding) openStore(location string) (err error) {
 	if err != nil {
 		return err
 	}
-	if r.store, err = openExistingStore(r.c, location, r.progress); errors.Is(err, os.ErrNotExist) && !r.c.IsSet("from") {
+	if r.stores[set.Name], err = openExistingStore(cli.NewContext(r.c.App, own, r.c), location, r.progress); errors.Is(err, os.ErrNotExist) && !r.c.IsSet("from") {
 		return fmt.Errorf("%w. Run this command on the backup host, or copy the directory and pass it in --from", err)
 	}
 	return err
 }
 
-// prepare does everything that changes no file. packed is nil in a dry run.
-func (r *rebuilding) prepare(hosts []bundle.Host) (plan *bundle.Rebuild, packed *os.File, err error) {
+// prepare does everything that changes no file.
+func (r *rebuilding) prepare(hosts []bundle.Host) (plan *bundle.Rebuild, err error) {
 	if err := r.checkHostsAreDown(hosts, nil); err != nil {
-		return nil, nil, err
+		return nil, err
 	}
-	seed, err := r.store.FetchSeed(r.c.Context, r.at, r.configAt, r.say)
-	if err != nil {
-		return nil, nil, err
+	seeds := map[string]*backup.Seed{}
+	var sources []string
+	for _, name := range slices.Sorted(maps.Keys(r.stores)) {
+		seed, err := r.stores[name].FetchSeed(r.c.Context, r.at, r.configAt, r.say)
+		if err != nil {
+			return nil, err
+		}
+		defer seed.Close()
+		seeds[name], sources = seed, append(sources, seed.Hosts...)
 	}
-	defer seed.Close()
-	if plan, err = r.plan(hosts, seed); err != nil || r.c.Bool("dry-run") {
-		return plan, nil, err
+	if plan, err = r.plan(hosts, seeds); err != nil || r.c.Bool("dry-run") {
+		return plan, err
 	}
-	if packed, err = r.pack(seed); err != nil {
-		return nil, nil, err
+	for name, seed := range seeds {
+		if r.packed[name], err = r.pack(seed); err != nil {
+			return nil, err
+		}
 	}
 	// The download may have taken long, and the backup may know hosts that an old directory does not.
-	if err := cmp.Or(r.checkHostsAreDown(hosts, seed.Hosts), r.c.Context.Err()); err != nil {
-		packed.Close()
-		return nil, nil, err
-	}
-	return plan, packed, nil
+	return plan, cmp.Or(r.checkHostsAreDown(hosts, sources), r.c.Context.Err())
 }
 
 // checkHostsAreDown returns an error if a process of the deployment runs at an old or a new address.
@@ -162,29 +198,35 @@ func (r *rebuilding) checkHostsAreDown(hosts []bundle.Host, others []string) err
 		return nil
 	}
 	text += ". A surviving host may have newer data than the backup: see vedette status, and replace the lost hosts with vedette init --replace. " +
-		"To rebuild anyway, run this on each such host first: systemctl disable --now vedette-sentinel vedette-server"
+		"To rebuild anyway, run this on each such host first: systemctl disable --now " + r.old.Spec.Units()
 	if r.old.HasSeed(r.old.Spec.DataHosts()[0].Name) {
 		text += "\nTo complete the last rebuild instead, install its remaining bundles from " + r.d.File("bundles")
 	}
 	return errors.New(text)
 }
 
-func (r *rebuilding) plan(hosts []bundle.Host, seed *backup.Seed) (*bundle.Rebuild, error) {
+func (r *rebuilding) plan(hosts []bundle.Host, seeds map[string]*backup.Seed) (*bundle.Rebuild, error) {
 	extended, err := r.d.ExtendCA(time.Now())
 	if err != nil {
 		return nil, err
 	}
-	plan, err := r.d.PlanRebuild(hosts, seed.Config, time.Now())
+	stored := map[string]*desired.Export{}
+	for name, seed := range seeds {
+		stored[name] = seed.Config
+	}
+	plan, err := r.d.PlanRebuild(hosts, stored, time.Now())
 	if err != nil {
 		return nil, err
 	}
-	if err := validateBundle(plan.Bundles[slices.IndexFunc(plan.Bundles, func(b *bundle.Bundle) bool { return b.Seed != nil })]); err != nil {
+	if err := validateBundle(plan.Bundles[slices.IndexFunc(plan.Bundles, func(b *bundle.Bundle) bool { return !b.Self().Witness })]); err != nil {
 		return nil, fmt.Errorf("this version of Vedette rejects the backup's users or settings; --config-at selects older ones: %w", err)
 	}
 	known := slices.Concat(r.old.Spec.HostNames(), r.old.Spec.Retired)
-	otherName := seed.Master != "" && seed.Master != r.d.Spec.Master
-	if otherName || !slices.ContainsFunc(seed.Hosts, func(host string) bool { return slices.Contains(known, host) }) {
-		r.say("Warning: the backup may be of another deployment: it was taken from " + seed.Description + ".")
+	for name, seed := range seeds {
+		otherName := seed.Master != "" && seed.Master != name
+		if otherName || !slices.ContainsFunc(seed.Hosts, func(host string) bool { return slices.Contains(known, host) }) {
+			r.say("Warning: the backup may be of another deployment: it was taken from " + seed.Description + ".")
+		}
 	}
 	if extended {
 		r.say("The CA certificate is extended, with the same key. Clients need the new one before the old one expires.")
@@ -216,7 +258,9 @@ func (r *rebuilding) printSteps(backupNotes []string) {
 	r.say("", "Rebuilt "+d.Path+", with the same CA. The hosts' own passwords are new, which locks the old hosts out. Back the directory up again.",
 		"The hosts' bundles hold the data, unencrypted: delete them once they are installed.")
 	printWitnessNote(r.std, &d.Spec)
-	printInstallSteps(r.std, d, d.Spec.HostNames())
+	if printInstallSteps(r.std, d, d.Spec.HostNames()); len(d.Spec.Instances()) > 1 {
+		r.say("", "Then run vedette apply, which brings the further sets and shards into service. It can also install the bundles.")
+	}
 	if slices.Equal(slices.Sorted(slices.Values(d.Spec.HostNames())), slices.Sorted(slices.Values(r.old.Spec.HostNames()))) {
 		printBackupStep(r.std, d, append(backupNotes, "A running backup continues by itself. If its host was lost too, or --backup has changed it:")...)
 		r.say("", "Local proxies and other clients that have these addresses need no change.")

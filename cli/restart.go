@@ -50,8 +50,8 @@ With NAME, only the servers of that master or supervised cluster are restarted.
 
 By default it runs "systemctl restart vedette-server" or "vedette-sentinel", through ssh for
 other hosts. --command replaces that. In it, {host}, {port}, {role} (server or sentinel),
-{service} (vedette-server or vedette-sentinel) and {name} (the host's first DNS label) stand
-for the process.
+{service} (the unit, which for further sets and shards is vedette-server-NAME) and {name} (the
+host's first DNS label) stand for the process.
 
     vedette restart --dry-run
     vedette restart --ssh-user deploy --yes

@@ -6,6 +6,7 @@ package reference
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 
 	"github.com/vedette-ha/vedette/internal/text/conf"
@@ -77,6 +78,8 @@ type Deployment struct {
 
 	Cache   bool // asynchronous replication, eviction and no persistence
 	Sharded bool // the data servers are nodes of a supervised Redis Cluster, which Master names
+	// DefaultPassword, if set, replaces [ServerDefault], so that each set on the same hosts has its own.
+	DefaultPassword Secret
 
 	Without Features
 	// Lines that follow the reference's directives, and therefore override them.
@@ -139,12 +142,12 @@ func (d *Deployment) ServerSettings() (list []Setting) {
 
 // usesAOF reports whether the data servers have appendonly yes, after the extra lines.
 func (d *Deployment) usesAOF() bool {
-	value := d.extraServerSetting("appendonly")
+	value := d.ExtraServerSetting("appendonly")
 	return value == "yes" || value == "" && d.has(AOF)
 }
 
-// extraServerSetting returns the value that the extra lines give a data server's directive, or "".
-func (d *Deployment) extraServerSetting(name string) (value string) {
+// ExtraServerSetting returns the value that the extra lines give a data server's directive, or "".
+func (d *Deployment) ExtraServerSetting(name string) (value string) {
 	for _, line := range d.ExtraServerLines {
 		if words, _ := conf.SplitArgs(strings.ToLower(line)); len(words) == 2 && words[0] == name {
 			value = words[1]
@@ -171,12 +174,12 @@ func ConsistencyLine(master string) string {
 
 // ConsistencyConflict returns the setting that rules out no-loss-prefer consistency, or "".
 func (d *Deployment) ConsistencyConflict() string {
-	switch fsync := cmp.Or(d.extraServerSetting("appendfsync"), "always"); {
+	switch fsync := cmp.Or(d.ExtraServerSetting("appendfsync"), "always"); {
 	case !d.usesAOF():
 		return "appendonly no"
 	case fsync != "always":
 		return "appendfsync " + fsync
-	case d.extraServerSetting("no-appendfsync-on-rewrite") == "yes":
+	case d.ExtraServerSetting("no-appendfsync-on-rewrite") == "yes":
 		return "no-appendfsync-on-rewrite yes"
 	case d.extraMasterSetting("no-loss-other-zone") == "yes":
 		return "no-loss-other-zone yes"
@@ -197,6 +200,14 @@ func (d *Deployment) extraMasterSetting(option string) (value string) {
 		}
 	}
 	return value
+}
+
+// IsStandbyZone reports whether the extra lines keep masters out of a zone.
+func (d *Deployment) IsStandbyZone(zone string) bool {
+	lists := func(option string) bool {
+		return slices.Contains(strings.Fields(strings.ReplaceAll(d.extraMasterSetting(option), ",", " ")), strings.ToLower(zone))
+	}
+	return lists("exclude-zones") || lists("distant-zones") || d.extraMasterSetting("only-zones") != "" && !lists("only-zones")
 }
 
 // MasterSettings returns the sentinels' settings for the replica set, as options of SENTINEL SET.

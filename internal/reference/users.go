@@ -1,6 +1,7 @@
 package reference
 
 import (
+	"cmp"
 	"crypto/rand"
 	"crypto/sha256"
 	"encoding/hex"
@@ -86,7 +87,7 @@ func SentinelUsers() []User { return new(Deployment).SentinelUsers() }
 func (d *Deployment) ServerUsers() []User {
 	tunnels := d.rule(ProxyTunnels, "+proxy.tunnel") // a built-in proxy logs in as its sentinel
 	users := []User{
-		{"default", ServerDefault, "~* &* +@all -@admin +role"},
+		{"default", cmp.Or(d.DefaultPassword, ServerDefault), "~* &* +@all -@admin +role"},
 		{"admin", ServerAdmin, "~* &* +@all"},
 		{"replication", ServerReplication, "+psync +replconf +ping"},
 		{"sentinel", ServerSentinel, "&__sentinel__:hello +subscribe +publish +failover +script|kill +function|kill +ping +info +multi +exec +slaveof " +

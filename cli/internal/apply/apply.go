@@ -1,7 +1,7 @@
 // Package apply executes the plans of package plan. It observes, runs the first step, waits for its effect, and
 // observes again. It decides nothing about order.
 //
-// Reading order: apply.go (the loop), observe.go and survey.sh, steps.go and hosts.go, record.go.
+// Reading order: apply.go (the loop), observe.go and survey.sh, steps.go, hosts.go and sets.go, record.go.
 package apply
 
 import (
@@ -53,14 +53,15 @@ type executor struct {
 	state    plan.State
 	surveyed map[string]bool // false for a host that a step has touched since
 	live     *admin.Deployment
-	group    *manage.Group
-	liveErr  error // why state.Live is nil
+	groups   map[string]*manage.Group // by set
+	liveErr  error                    // why state.Live is nil
 
 	locks    locks
 	approved []plan.Step
 }
 
 func newExecutor(d *bundle.Directory, o Options) *executor {
+	o.File = o.File.Anchored(d.Spec.Master)
 	return &executor{Options: o, dir: d, state: plan.State{Spec: d.Spec, Hosts: map[string]plan.Host{}}, surveyed: map[string]bool{}}
 }
 
@@ -180,7 +181,7 @@ func (e *executor) plan(ctx context.Context) (p plan.Plan, err error) {
 // isApproved allows for the master to have moved, and for a value to have become known.
 func (e *executor) isApproved(step *plan.Step) bool {
 	return slices.ContainsFunc(e.approved, func(s plan.Step) bool {
-		return s.Host == step.Host && (s.Action == step.Action || step.Action == plan.FailOver && s.Vacates != "" || step.Action == plan.Refresh)
+		return s.Host == step.Host && s.Set == step.Set && (s.Action == step.Action || step.Action == plan.FailOver && s.Vacates != "" || step.Action == plan.Refresh || step.Action == plan.Join)
 	})
 }
 
@@ -210,7 +211,7 @@ func (e *executor) show(p *plan.Plan) {
 
 func (e *executor) step(ctx context.Context, step plan.Step) error {
 	e.say("[%d/%d] %v", len(e.result.Steps)+1, len(e.result.Steps)+len(e.result.Pending), step)
-	if err := e.beginRecord(ctx); err != nil {
+	if err := e.beginRecord(ctx, step); err != nil {
 		return err
 	}
 	e.touch(step.Host)

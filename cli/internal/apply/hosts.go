@@ -35,7 +35,7 @@ func (e *executor) script(ctx context.Context, h deployfile.Host, in io.Reader, 
 	silence := time.AfterFunc(limit, func() { cancel(fmt.Errorf("no progress for %v (see --wait)", limit)) })
 	defer silence.Stop()
 	return e.sshTo(h).Run(ctx, in, func(line string) {
-		if silence.Reset(limit); strings.HasPrefix(line, "Waiting ") || strings.HasPrefix(line, "maxmemory is") && e.File.Set.Settings["maxmemory"] == "" {
+		if silence.Reset(limit); strings.HasPrefix(line, "Waiting") || strings.HasPrefix(line, "maxmemory is") && e.File.Set.Settings["maxmemory"] == "" {
 			e.detail(line)
 		}
 	}, script, args...)
@@ -90,7 +90,8 @@ func (e *executor) wayBack(step plan.Step) string {
 
 // install runs vedette install with the bundle of on.
 func (e *executor) install(ctx context.Context, on plan.Placement, flags ...string) error {
-	path := map[plan.Role]string{plan.Member: e.dir.BundlePath(on.Name), plan.Proxy: e.dir.ApplicationBundlePath(), plan.Backup: e.dir.BackupBundlePath()}[on.Role]
+	kind, set := on.Role.Split()
+	path := map[plan.Role]string{plan.Member: e.dir.BundlePath(on.Name), plan.Proxy: e.dir.ApplicationBundlePath(), plan.Backup: e.dir.BackupBundlePath(cmp.Or(set, e.dir.Spec.Master))}[kind]
 	if !e.dir.IsCurrent(path) {
 		if err := e.dir.Save(time.Now(), false); err != nil {
 			return err
@@ -106,7 +107,7 @@ func (e *executor) install(ctx context.Context, on plan.Placement, flags ...stri
 }
 
 func (e *executor) units(on plan.Placement) (units []string) {
-	for _, role := range on.Processes() {
+	for _, role := range on.Processes(&e.dir.Spec) {
 		units = append(units, e.process(on.Name, role).Unit())
 	}
 	return units
@@ -155,12 +156,11 @@ func (e *executor) restartMember(ctx context.Context, step plan.Step) error {
 	if step.Action == plan.Restart {
 		return e.sshTo(on.Host).Run(ctx, nil, nil, restartScript, unit)
 	}
-	for _, command := range [][]any{{"CONFIG", "SET", "availability-zone", on.Zone}, {"CONFIG", "REWRITE"}} {
-		if on.Witness {
-			break
-		}
-		if _, err := e.live.Data(ctx, e.process(on.Name, service.Server).Addr, command...); err != nil {
-			return err
+	for _, i := range e.dir.Spec.Instances() {
+		if !on.Witness {
+			if err := e.setOnServer(ctx, bundle.Addr(on.Name, i.Port), "availability-zone", on.Zone); err != nil {
+				return err
+			}
 		}
 	}
 	return e.script(ctx, on.Host, nil, rezoneScript, unit, bundle.SentinelDir+"/"+bundle.SentinelConf, on.Zone)
@@ -187,12 +187,14 @@ func (e *executor) stop(ctx context.Context, step plan.Step) error {
 	if step.Process != "" {
 		units = []string{e.process(step.Host, step.Process).Unit()}
 	}
-	return e.script(ctx, step.On.Host, nil, `systemctl disable --quiet --now "$@"`, units...)
+	return e.script(ctx, step.On.Host, nil, `for unit; do [ ! -e /etc/systemd/system/$unit.service ] || systemctl disable --quiet --now $unit; done`, units...)
 }
 
-// resetScript leaves the data where it is. The manifest comes last, because it gives the host its new name.
+// resetScript leaves the data on the host. The manifest comes last, because it gives the host its new name.
 const resetScript = `umask 077; manifest=$(cat); [ "$manifest" ]
 for unit in vedette-sentinel vedette-server; do [ ! -e /etc/systemd/system/$unit.service ] || systemctl disable --quiet --now $unit; done
+for unit in $(grep -ls "^# Written by vedette install" /etc/systemd/system/vedette-server-*.service); do systemctl disable --quiet --now "${unit##*/}"; rm "$unit"; done
+[ ! -e "$1/sets" ] || { mkdir -p "$1/removed"; mv "$1/sets" "$(mktemp -d "$1/removed/former.XXXXXX")"; }
 mkdir -p "$2"; former=$(mktemp -d "$2/former.XXXXXX")
 for path in "$2"/vedette-* "$2/sentinel.conf" "$1/server.conf" "$3/secrets"; do [ ! -e "$path" ] || mv "$path" "$former"; done
 printf %s "$manifest" >"$3/bundle.json.new"; mv "$3/bundle.json.new" "$3/bundle.json"`
@@ -208,7 +210,10 @@ func (e *executor) reset(ctx context.Context, on plan.Placement) error {
 // uninstall runs vedette uninstall. A host whose binary is gone or too old for that borrows this one.
 func (e *executor) uninstall(ctx context.Context, on plan.Placement) (err error) {
 	h := e.state.Hosts[on.Name]
-	args := []string{"uninstall", "--yes", "--only", string(on.Role), "--deployment", e.dir.Spec.ID}
+	args := []string{"uninstall", "--yes", "--only", string(on.Role.Kind()), "--deployment", e.dir.Spec.ID}
+	if name := h.Bundles[on.Role].Name; on.Role.Kind() == plan.Backup && name != "" {
+		args = append(args, "--name", name)
+	}
 	if e.Purge {
 		args = append(args, "--purge")
 	}

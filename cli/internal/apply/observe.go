@@ -82,9 +82,15 @@ func (e *executor) touch(name string) {
 	}
 }
 
-func (e *executor) process(host, role string) service.Process {
-	port := map[string]int{service.Server: e.dir.Spec.Ports.Server, service.Sentinel: e.dir.Spec.Ports.Sentinel}[role]
-	return service.Process{Role: role, Addr: bundle.Addr(host, port), Instance: e.state.Hosts[host].Bundles[plan.Role(role)].Name}
+// process returns one of [plan.Placement.Processes].
+func (e *executor) process(host, name string) service.Process {
+	for _, i := range e.dir.Spec.Instances() {
+		if plan.ServerOf(i) == name {
+			return service.Process{Role: service.Server, Addr: bundle.Addr(host, i.Port), Instance: i.ID}
+		}
+	}
+	role, port := plan.Role(name), map[string]int{service.Sentinel: e.dir.Spec.Ports.Sentinel}[name]
+	return service.Process{Role: string(role.Kind()), Addr: bundle.Addr(host, port), Instance: e.state.Hosts[host].Bundles[role].Name}
 }
 
 // A probe is the result of logging in to a data server or a sentinel.
@@ -99,9 +105,9 @@ func (e *executor) probe(ctx context.Context, access admin.Access, placed ...pla
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	for _, on := range placed {
-		for _, role := range on.Processes() {
-			if login, isMember := map[string]client.Options{service.Server: access.Node, service.Sentinel: access.Sentinel}[role]; isMember {
-				p := &probe{Process: e.process(on.Name, role)}
+		for _, name := range on.Processes(&e.dir.Spec) {
+			p := &probe{Process: e.process(on.Name, name)}
+			if login, isMember := map[string]client.Options{service.Server: access.Node, service.Sentinel: access.Sentinel}[p.Role]; isMember {
 				probes = append(probes, p)
 				wg.Go(func() { p.serial, p.err = bundle.LoadedSerial(ctx, p.Addr, login) })
 			}
@@ -153,7 +159,7 @@ func (e *executor) disconnect() {
 	if e.live != nil {
 		e.live.Close()
 	}
-	e.live, e.group = nil, nil
+	e.live, e.groups = nil, map[string]*manage.Group{}
 }
 
 func hostOf(addr string) string {
@@ -163,17 +169,15 @@ func hostOf(addr string) string {
 
 func (e *executor) readLive(ctx context.Context) (live *plan.Live, err error) {
 	p := e.live.Inspect(ctx)
-	m := p.Master(e.dir.Spec.Master)
+	m := e.dir.Spec.Instances()[0].MasterIn(p)
 	if m == nil || !m.Answered {
 		return nil, errors.New(strings.Join(append([]string{"the master does not respond."}, findings(p)...), " "))
 	}
-	live = &plan.Live{Master: hostOf(m.Addr), Listed: []string{hostOf(m.Addr)}, Zones: map[string]string{hostOf(m.Addr): m.Zone}, Memory: m.Memory, Findings: findings(p)}
-	live.Up = map[string]int{live.Master: 1}
-	for i := range m.Replicas {
-		r := &m.Replicas[i]
-		live.Up[hostOf(r.Addr)] += bit.Of(r.Up)
-		if live.Listed = append(live.Listed, hostOf(r.Addr)); r.Answered {
-			live.Zones[hostOf(r.Addr)] = r.Zone
+	live = &plan.Live{Master: hostOf(m.Addr), Zones: map[string]string{}, Up: map[string]int{}, Findings: findings(p),
+		Sets: map[string]plan.LiveSet{}, Instances: map[bundle.Instance]plan.ReplicaSet{}}
+	for _, i := range slices.Concat(e.dir.Spec.Instances(), e.dir.Spec.Leaving) {
+		if m := i.MasterIn(p); m != nil {
+			live.Instances[i] = e.readReplicaSet(ctx, i, m, live)
 		}
 	}
 	for i := range p.Sentinels {
@@ -186,13 +190,44 @@ func (e *executor) readLive(ctx context.Context) (live *plan.Live, err error) {
 			live.Proxies = append(live.Proxies, m.Proxies[i].Addr)
 		}
 	}
-	if e.group, err = manage.Open(e.live, p); err == nil {
-		err = e.readValues(ctx, m.Addr, live)
-	}
-	if err != nil {
-		return nil, fmt.Errorf("read the settings and users: %s", client.Reason(err))
+	for _, set := range e.dir.Spec.Sets() {
+		view := e.dir.Spec.Only(set)
+		first := view.Instances()[0]
+		if e.groups[set.Name], _ = manage.Select(e.live, p, set.Name); !live.Instances[first].Responds { // it may be new
+			continue
+		}
+		if live.Sets[set.Name], err = e.readValues(ctx, view, first.MasterIn(p).Addr); err != nil {
+			return nil, fmt.Errorf("read the settings and users: %s", client.Reason(err))
+		}
 	}
 	return live, nil
+}
+
+// readReplicaSet describes m, and adds its servers to live.
+func (e *executor) readReplicaSet(ctx context.Context, i bundle.Instance, m *admin.Master, live *plan.Live) plan.ReplicaSet {
+	r := plan.ReplicaSet{Master: hostOf(m.Addr), Responds: m.Answered, Keys: m.Keys, Memory: m.Memory}
+	add := func(n *admin.Node, up, eligible bool) {
+		host := hostOf(n.Addr)
+		live.Listed, r.Hosts = append(live.Listed, host), append(r.Hosts, host)
+		if live.Up[host] += bit.Of(up); n.Answered {
+			live.Zones[host], r.Limits = n.Zone, append(r.Limits, n.MaxMemory)
+		}
+		if up && eligible && (len(m.Zones.Prefer) == 0 || n.Zone == m.Zone) {
+			r.Eligible = append(r.Eligible, host)
+		}
+	}
+	add(&m.Node, m.Answered, true)
+	for j := range m.Replicas {
+		// A node that was erased is a master that does not know the cluster.
+		if n := &m.Replicas[j]; i.Shard == 0 || !n.Answered || n.Role != "master" || e.isSupervised(ctx, n.Addr) {
+			add(&n.Node, n.Up, n.Priority != 0 && !n.Standby)
+		}
+	}
+	if live.Memory += m.Memory; i.Shard > 0 && m.Answered {
+		slots, err := e.countSlots(ctx, m.Addr)
+		r.Slots, r.Responds = slots, err == nil
+	}
+	return r
 }
 
 func findings(p *admin.Snapshot) (texts []string) {
@@ -204,28 +239,30 @@ func findings(p *admin.Snapshot) (texts []string) {
 	return texts
 }
 
-// readValues fills in [plan.Live.Values] and [plan.Live.Chosen].
-func (e *executor) readValues(ctx context.Context, master string, live *plan.Live) error {
-	summary, err := e.group.Summary(ctx)
+// readValues reads the settings and users of the set in view.
+func (e *executor) readValues(ctx context.Context, view *bundle.Spec, master string) (live plan.LiveSet, err error) {
+	group, prefix := e.groups[view.Master], e.state.Prefix(view.Master)
+	described, _ := e.File.Named(view.Master)
+	summary, err := group.Summary(ctx)
 	if err != nil {
-		return err
+		return live, err
 	}
-	hidden := slices.AppendSeq(slices.Collect(maps.Keys(e.File.Set.Settings)), maps.Keys(summary.Settings))
+	hidden := slices.AppendSeq(slices.Collect(maps.Keys(described.Settings)), maps.Keys(summary.Settings))
 	server, err := e.live.Server(master).Read(ctx, hidden...)
 	if err != nil || server.Refusal != "" {
-		return cmp.Or(err, errors.New("the master does not show them to admin"))
+		return live, cmp.Or(err, errors.New("the master does not show them to admin"))
 	}
 	set := deployfile.Set{Settings: server.Settings, Users: map[string]string{}}
-	maps.Copy(set.Settings, e.group.Options(summary))
+	maps.Copy(set.Settings, group.Options(summary))
 	for name, u := range server.Users {
 		set.Users[name] = deployfile.RulesOf(u)
 	}
-	live.Values, live.Chosen = set.Values(), chosen(&e.dir.Spec, summary, &set)
-	wanted, record := e.File.Set.Values(), e.state.Known(e.File)
+	live.Values, live.Chosen = set.Values(), chosen(view, summary, &set)
+	wanted, record := described.Values(), e.state.Known(e.File)
 	for item, value := range live.Values {
 		inFile, isWanted := wanted[item]
-		applied, isApplied := record.Values[item.String()]
-		listed, isListed := record.Listed[item.String()]
+		applied, isApplied := record.Values[prefix+item.String()]
+		listed, isListed := record.Listed[prefix+item.String()]
 		managed, isManaged := summary.Settings[item.Name]
 		switch {
 		case isWanted && deployfile.Satisfies(item, value, inFile):
@@ -236,7 +273,7 @@ func (e *executor) readValues(ctx context.Context, master string, live *plan.Liv
 			live.Values[item] = managed
 		}
 	}
-	return nil
+	return live, nil
 }
 
 // chosen returns the managed settings and users, and the sentinels' options that differ from the bundles'.
@@ -273,9 +310,12 @@ func Describe(ctx context.Context, d *bundle.Directory) *deployfile.File {
 	if e.observeProcesses(ctx, plan.Placements(f)) != nil {
 		return f
 	}
-	for _, item := range slices.AppendSeq(e.state.Live.Chosen, maps.Keys(f.Set.Values())) {
-		if value, exists := e.state.Live.Values[item]; exists {
-			map[desired.Kind]map[string]string{desired.KindSetting: f.Set.Settings, desired.KindUser: f.Set.Users}[item.Kind][item.Name] = value
+	for _, set := range f.Sets() {
+		live := e.state.Live.Sets[set.Name]
+		for _, item := range slices.AppendSeq(live.Chosen, maps.Keys(set.Values())) {
+			if value, exists := live.Values[item]; exists {
+				map[desired.Kind]map[string]string{desired.KindSetting: set.Settings, desired.KindUser: set.Users}[item.Kind][item.Name] = value
+			}
 		}
 	}
 	return f

@@ -67,11 +67,12 @@ func RequireBundles(d *bundle.Directory) error {
 }
 
 // beginRecord precedes each step. The directory gets a run's stamp before any host does.
-func (e *executor) beginRecord(ctx context.Context) error {
+func (e *executor) beginRecord(ctx context.Context, step plan.Step) error {
 	r := &e.state.Record
 	if *r = e.state.Known(e.File); !e.result.Changed {
 		e.result.Changed, r.Stamp = true, plan.Stamp{Generation: r.Stamp.Generation + 1, By: e.locks.holder}
 	}
+	r.Begin(step, e.dir.Spec.Serial)
 	if err := writeRecord(e.dir, *r); err != nil {
 		return err
 	}
@@ -113,6 +114,7 @@ func (e *executor) clear() error {
 	for i := range e.dir.Spec.Hosts {
 		e.dir.Spec.Hosts[i].Join = false
 	}
+	e.dir.Spec.Leaving, e.dir.Spec.Restored = nil, nil
 	e.state.Record = plan.Record{Stamp: e.state.Record.Stamp}
 	return e.dir.Save(time.Now(), false)
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/vedette-ha/vedette/cli/internal/apply/plan"
 	"github.com/vedette-ha/vedette/cli/internal/deployfile"
+	"github.com/vedette-ha/vedette/cli/internal/manage"
 	"github.com/vedette-ha/vedette/cli/internal/rolling"
 	"github.com/vedette-ha/vedette/cli/internal/rotate"
 	"github.com/vedette-ha/vedette/cli/internal/service"
@@ -26,6 +27,9 @@ import (
 func (e *executor) act(ctx context.Context, step plan.Step) error {
 	if step.Vacates != "" {
 		return e.actGuarded(ctx, step)
+	}
+	if act := e.setActions()[step.Action]; act != nil {
+		return act(ctx, step)
 	}
 	switch on := step.On; step.Action {
 	case plan.Save:
@@ -48,8 +52,10 @@ func (e *executor) act(ctx context.Context, step plan.Step) error {
 		return e.forget(ctx, on)
 	case plan.Update:
 		return e.update(ctx)
-	case plan.Configure, plan.SetQuorum:
-		return e.configure(ctx, step.Values)
+	case plan.Configure:
+		return e.configure(ctx, step)
+	case plan.SetQuorum:
+		return e.setQuorum(ctx, step)
 	case plan.Clear:
 		return e.clear()
 	case plan.Release:
@@ -66,26 +72,36 @@ func (e *executor) act(ctx context.Context, step plan.Step) error {
 	return err
 }
 
-// actGuarded runs a step that disturbs a member.
-func (e *executor) actGuarded(ctx context.Context, step plan.Step) error {
+func (e *executor) awaitReady(ctx context.Context) (rolling.Guard, error) {
 	o := rolling.Options{Policy: e.Policy, Wait: e.Wait, Progress: e.detail}
 	// A fault of an application host or the backup host does not make a member harder to spare.
 	o.Ignore = append(slices.Clone(o.Ignore), string(diagnosis.KindProxy), string(diagnosis.KindProxyLink), string(diagnosis.KindBackupStale))
-	guard, err := rolling.AwaitReady(ctx, e.live, o)
+	return rolling.AwaitReady(ctx, e.live, o)
+}
+
+// actGuarded runs a step that disturbs a member.
+func (e *executor) actGuarded(ctx context.Context, step plan.Step) error {
+	guard, err := e.awaitReady(ctx)
 	if err != nil {
 		return err
 	}
-	server, sentinel := e.process(step.Vacates, service.Server), e.process(step.Vacates, service.Sentinel)
-	switch step.Action {
-	case plan.Restart, plan.Rezone:
-		if err := guard.CheckStart(ctx, sentinel, server); err != nil {
+	var servers []service.Process
+	for _, i := range e.dir.Spec.Instances() {
+		servers = append(servers, e.process(step.Vacates, plan.ServerOf(i)))
+	}
+	if step.Action == plan.Restart || step.Action == plan.Rezone {
+		if err := guard.CheckStart(ctx, append(servers, e.process(step.Vacates, service.Sentinel))...); err != nil {
 			return err
 		}
 		return guard.Restart(ctx, e.process(step.Host, step.Process), func(ctx context.Context) error { return e.restartMember(ctx, step) })
-	case plan.Deliver:
-		err = guard.Check(server)
-	default:
-		err = guard.Vacate(ctx, server)
+	}
+	for _, server := range servers {
+		err = cmp.Or(err, guard.Check(server))
+	}
+	for _, server := range servers {
+		if err == nil && step.Action != plan.Deliver {
+			err = guard.Vacate(ctx, server)
+		}
 	}
 	if step.Vacates = ""; err != nil || step.Action == plan.FailOver {
 		return err
@@ -100,8 +116,8 @@ func (e *executor) save() error {
 		d.Spec.MarkRunning()
 	}
 	extended, err := d.ExtendCA(now)
-	if b := d.Spec.Backup; err == nil && b != nil {
-		err = d.SetBackup(*b, e.BackupFiles)
+	if err == nil {
+		err = d.PrepareBackups(e.BackupFiles)
 	}
 	if err = cmp.Or(err, d.Spec.Validate()); err == nil {
 		err = writeRecord(d, e.state.Record) // first, so that an interrupted save is repeated
@@ -121,9 +137,10 @@ func (e *executor) save() error {
 // forget removes the traces of a role that no longer runs.
 func (e *executor) forget(ctx context.Context, on plan.Placement) error {
 	spec := e.dir.Spec
-	if on.Role == plan.Backup && spec.Backup == nil && e.live != nil { // or its last backup would soon be overdue
+	kind, name := on.Role.Split()
+	if set, exists := spec.Set(cmp.Or(name, spec.Master)); kind == plan.Backup && exists && set.Backup == nil && e.live != nil { // or its last backup would soon be overdue
 		for _, addr := range e.live.Access().Sentinels {
-			if _, err := e.live.Sentinel(ctx, addr, "SENTINEL", "BACKUP", spec.Master, "FORGET"); err != nil {
+			if _, err := e.live.Sentinel(ctx, addr, "SENTINEL", "BACKUP", set.Name, "FORGET"); err != nil {
 				return err
 			}
 		}
@@ -160,11 +177,26 @@ func (e *executor) update(ctx context.Context) error {
 	return e.dir.MarkApplied()
 }
 
-func (e *executor) configure(ctx context.Context, values map[desired.Item]string) error {
+// setQuorum changes the quorum of the sets that are monitored, unless the file gives one its own.
+func (e *executor) setQuorum(ctx context.Context, step plan.Step) error {
+	for _, set := range e.dir.Spec.Sets() {
+		described, _ := e.File.Named(set.Name)
+		for item, value := range step.Values {
+			if g := e.groups[set.Name]; g != nil {
+				if err := g.SetOptions(ctx, map[string]string{item.Name: cmp.Or(described.Settings[item.Name], value)}); err != nil {
+					return err
+				}
+			}
+		}
+	}
+	return nil
+}
+
+func (e *executor) configure(ctx context.Context, step plan.Step) error {
 	settings, options := map[string]string{}, map[string]string{}
-	for item, value := range values {
+	for item, value := range step.Values {
 		if item.Kind == desired.KindUser {
-			return e.setUser(ctx, item, value)
+			return e.setUser(ctx, step, item, value)
 		}
 		if desired.IsMasterOption(item.Name) {
 			options[item.Name] = value
@@ -173,19 +205,19 @@ func (e *executor) configure(ctx context.Context, values map[desired.Item]string
 		}
 	}
 	if len(settings) > 0 {
-		if err := e.commit(ctx, desired.Change{Op: desired.SetSettings, Settings: settings, Force: e.Force}); err != nil || len(options) == 0 {
+		if err := commit(ctx, e.groups[step.Set], desired.Change{Op: desired.SetSettings, Settings: settings, Force: e.Force}); err != nil || len(options) == 0 {
 			return err
 		}
 	}
-	return e.group.SetOptions(ctx, options)
+	return e.groups[step.Set].SetOptions(ctx, options)
 }
 
-func (e *executor) commit(ctx context.Context, change desired.Change) error {
-	revision, err := e.group.Commit(ctx, change)
+func commit(ctx context.Context, g *manage.Group, change desired.Change) error {
+	revision, err := g.Commit(ctx, change)
 	if err != nil {
 		return errors.New(strings.TrimPrefix(err.Error(), "ERR "))
 	}
-	progress, err := e.group.Await(ctx, revision)
+	progress, err := g.Await(ctx, revision)
 	for _, p := range progress {
 		if p.Error != "" && !p.Unreachable {
 			return fmt.Errorf("%s has not applied it: %s", p.Addr, p.Error)
@@ -195,25 +227,25 @@ func (e *executor) commit(ctx context.Context, change desired.Change) error {
 }
 
 // setUser keeps the passwords of an existing user. That of a new one is on disk before any server learns it.
-func (e *executor) setUser(ctx context.Context, item desired.Item, rules string) error {
+func (e *executor) setUser(ctx context.Context, step plan.Step, item desired.Item, rules string) error {
 	change := desired.Change{Op: desired.SetUser, User: item.Name, Rules: deployfile.UserRules(rules)}
-	if _, exists := e.state.Live.Values[item]; !exists {
-		password, err := e.dir.OptionalFile(plan.PasswordFile(item.Name))
+	if _, exists := e.state.Live.Sets[step.Set].Values[item]; !exists {
+		password, err := e.dir.OptionalFile(plan.PasswordFile(step.Prefix, item.Name))
 		if err == nil && passwords.Normalize(string(password)) == "" {
 			password = []byte(rand.Text() + "\n")
-			err = e.dir.WriteFile(plan.PasswordFile(item.Name), password)
+			err = e.dir.WriteFile(plan.PasswordFile(step.Prefix, item.Name), password)
 		}
 		if err != nil {
 			return err
 		}
 		change.Rules = append(change.Rules, "#"+desired.Hash(passwords.Normalize(string(password))))
 	}
-	if err := e.commit(ctx, change); err != nil {
+	if err := commit(ctx, e.groups[step.Set], change); err != nil {
 		return err
 	}
-	master, err := e.live.Server(e.process(e.state.Live.Master, service.Server).Addr).Read(ctx)
+	master, err := e.live.Server(e.masterOf(e.view(step.Set).Instances()[0])).Read(ctx)
 	if err == nil {
-		e.state.Record.Listed[item.String()] = deployfile.RulesOf(master.Users[item.Name])
+		e.state.Record.Listed[step.Prefix+item.String()] = deployfile.RulesOf(master.Users[item.Name])
 	}
 	return err
 }

@@ -9,6 +9,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -31,11 +32,15 @@ func (e *executor) survey(ctx context.Context, h deployfile.Host, checks bool) (
 	if e.Upgrade && !e.Software.Package {
 		args[1] = "digest"
 	}
-	if ports := e.File.PortsOr(e.dir.Spec.Ports); checks {
+	if checks {
+		spec, _, _ := plan.Target(&e.Goal, &plan.State{Spec: e.dir.Spec, Record: e.state.Record})
 		args[2] = "checks"
 		for _, member := range e.File.Hosts {
-			if args = append(args, fmt.Sprint(member.Name, "/", ports.Sentinel)); !member.Witness {
-				args = append(args, fmt.Sprint(member.Name, "/", ports.Server))
+			for _, port := range spec.HostPorts(member.Witness) {
+				isNew := !slices.Contains(e.dir.Spec.HostPorts(member.Witness), port)
+				if port != spec.Ports.Proxy && port != spec.Ports.Dashboard && (e.isMember(h) || !spec.IsBusPort(port)) {
+					args = append(args, fmt.Sprint(map[bool]string{true: "+"}[isNew], member.Name, "/", port))
+				}
 			}
 		}
 	}
@@ -48,6 +53,10 @@ func (e *executor) survey(ctx context.Context, h deployfile.Host, checks bool) (
 		err = errors.New("ssh logs in, but does not run commands")
 	}
 	return s, err
+}
+
+func (e *executor) isMember(h deployfile.Host) bool {
+	return slices.ContainsFunc(e.File.Hosts, func(member deployfile.Host) bool { return member.Name == h.Name && !member.Witness })
 }
 
 // readFact adds a line of survey.sh to s. The host wrote it between the two times. Other lines may come from a
@@ -73,7 +82,8 @@ func readFact(s *plan.Survey, line string, earliest, latest time.Time) {
 		}
 	case "unit":
 		fields := info.Map(strings.NewReplacer(" ", "\r\n", "=", ":").Replace(rest))
-		s.Units[first] = plan.Unit{Running: info.Int(fields["MainPID"], 0) > 0, Enabled: fields["UnitFileState"] == "enabled", Stale: fields["Stale"], Port: int(info.Int(fields["Port"], 0))}
+		hold, _ := time.ParseDuration(fields["Hold"])
+		s.Units[first] = plan.Unit{Hold: hold, Running: info.Int(fields["MainPID"], 0) > 0, Enabled: fields["UnitFileState"] == "enabled", Stale: fields["Stale"], Port: int(info.Int(fields["Port"], 0))}
 	case "bundle":
 		name, encoded, _ := strings.Cut(rest, " ")
 		b := plan.Installed{Name: name}

@@ -1,5 +1,6 @@
 # Describes this host for survey.go, a fact per line. The host may not have Vedette yet.
 # Arguments: the deployment's ID; "digest" or ""; "checks" or ""; and HOST/PORT for each address to try.
+# An installed host tries only those that begin with +.
 set +e
 id=$1 digest=$2 checks=$3
 shift 3
@@ -33,15 +34,19 @@ unit() { # ROLE UNIT
 	state=$(systemctl show --property MainPID,UnitFileState "$2")
 	pid=${state#*MainPID=}
 	pid=${pid%%[!0-9]*}
-	exe=/proc/$pid/exe stale= port=
+	exe=/proc/$pid/exe stale= port= hold=
 	if [ -d "/proc/$pid" ] && ! [ -e "$exe" ]; then # root lacks CAP_SYS_PTRACE
 		[ "$(stat -Lc %Z "$binary")" -gt "$(date -d "$(TZ=UTC systemctl show --value --property ExecMainStartTimestamp "$2")" +%s)" ] && stale=unknown
 	elif [ -e "$exe" ] && ! [ "$exe" -ef "$binary" ] && ! cmp -s "$exe" "$binary"; then
 		version "$exe"
 		stale=${version:-unknown}
 	fi
-	[ "$1" = proxy ] && port=$(sed -En "s/^ExecStart=.* --port[ =]([0-9]+).*/\1/p" "$file")
-	echo "unit $1" $state "Stale=$stale Port=$port"
+	if [ "$1" = proxy ]; then
+		options=$(systemctl cat "$2" | grep -v "^#"; cat "$dir/sets")
+		port=$(echo "$options" | sed -En "s/^(ExecStart=|--master).* --port[ =]([0-9]+).*/\2/p" | head -n 1)
+		hold=$(echo "$options" | sed -En "s/.*--hold-timeout[ =]([0-9a-z.]+).*/\1/p" | tail -n 1)
+	fi
+	echo "unit $1" $state "Stale=$stale Port=$port Hold=$hold"
 }
 bundle() { # ROLE NAME MANIFEST CERTIFICATE
 	[ -e "$3" ] && grep -qs "\"id\": \"$id\"" "$3" || return
@@ -51,6 +56,9 @@ bundle() { # ROLE NAME MANIFEST CERTIFICATE
 manifest=/etc/vedette/bundle.json installed=
 if [ -e $manifest ] && bundle host "$(sed -En 's/^  "host": "(.*)".*/\1/p' $manifest)" $manifest /etc/vedette/tls/host.pem; then
 	unit server vedette-server
+	for dir in /var/lib/vedette/sets/*; do
+		[ -e "$dir/server.conf" ] && unit "server-${dir##*/}" "vedette-server-${dir##*/}"
+	done
 	unit sentinel vedette-sentinel
 	[ -e /var/lib/vedette/server.conf ] || [ -e /var/lib/vedette-sentinel/sentinel.conf ] && echo configured
 	sed -En 's/^  "rebuild": "(.*)".*/rebuild \1/p' $manifest
@@ -62,7 +70,9 @@ for dir in /etc/vedette-proxy/*; do
 	bundle proxy "${dir##*/}" "$dir/application.json" "$dir/tls/proxy.pem" && unit proxy "vedette-proxy-${dir##*/}"
 done
 for dir in /etc/vedette-backup/*; do
-	bundle backup "${dir##*/}" "$dir/backup.json" "$dir/tls/backup.pem" && unit backup "vedette-backup-${dir##*/}"
+	role=backup
+	grep -qs '"further": true' "$dir/backup.json" && role=backup-$(sed -En 's/^  "master": "(.*)".*/\1/p' "$dir/backup.json")
+	bundle "$role" "${dir##*/}" "$dir/backup.json" "$dir/tls/backup.pem" && unit "$role" "vedette-backup-${dir##*/}"
 done
 
 for file in /var/lib/vedette/* /var/lib/vedette-sentinel/*; do
@@ -79,7 +89,9 @@ if file=$(mktemp $data/.vedette-fsync.XXXXXX); then
 	rm "$file"
 	echo "fsync $(dd if=/dev/zero of=/dev/fd/3 bs=4096 count=10 oflag=dsync 2>&1 | awk '/copied/ {print $(NF-3) / 10}')"
 fi
-[ "$installed" ] || ! command -v bash >/dev/null || for address; do
+! command -v bash >/dev/null || for address; do
+	[ "$installed" ] && [ "$address" = "${address#+}" ] && continue
+	address=${address#+}
 	{
 		reason=$(timeout 5 bash -c 'exec 3<>"/dev/tcp/$0"' "$address" 2>&1) ||
 			echo "connect $address $(echo "${reason:-timed out}" | sed "s/.*: //; q")"

@@ -32,7 +32,32 @@ type File struct {
 	Ports           bundle.Ports
 	ValidForDays    int
 	Names           []string // added to the hosts' certificates
-	Set             Set      // the syntax allows several, but a deployment has one
+	Set             Set      // the first; see [File.Anchored]
+	Others          []Set
+}
+
+// Sets returns all sets.
+func (f *File) Sets() []Set { return append([]Set{f.Set}, f.Others...) }
+
+// Named returns the set with a name.
+func (f *File) Named(name string) (set Set, exists bool) {
+	for _, set := range f.Sets() {
+		if set.Name == name {
+			return set, true
+		}
+	}
+	return Set{}, false
+}
+
+// Anchored returns a copy of f whose first set is that of a deployment, if f has it. The order of the lines
+// therefore matters only for the installation.
+func (f *File) Anchored(master string) *File {
+	c := *f
+	if i := slices.IndexFunc(f.Others, func(s Set) bool { return s.Name == master }); i >= 0 {
+		c.Set, c.Others = f.Others[i], slices.Delete(f.Sets(), i+1, i+2)
+	}
+	c.Set.Name = cmp.Or(c.Set.Name, master)
+	return &c
 }
 
 // SSH overrides the user's ssh configuration for all hosts.
@@ -52,9 +77,10 @@ type Host struct {
 	Manual  bool   `json:"manual,omitempty"` // it has no ssh, so the operator installs its bundles
 }
 
-// Set is a replica set.
+// Set is a replica set or a sharded cluster.
 type Set struct {
-	Name     string
+	Name string
+	bundle.Layout
 	Settings map[string]string // of the data servers and the sentinels, by canonical name
 	Users    map[string]string // ACL rules
 	Backup   *Backup
@@ -87,47 +113,80 @@ func (f *File) Spec() bundle.Spec {
 	for _, h := range f.Hosts {
 		s.Hosts = append(s.Hosts, bundle.Host{Name: h.Name, Zone: h.Zone, Witness: h.Witness})
 	}
-	for _, name := range slices.Sorted(maps.Keys(f.Set.Settings)) {
-		switch value := conf.QuoteIfNeeded(f.Set.Settings[name]); {
+	var sets []bundle.Set
+	for _, set := range f.Anchored(s.Master).Sets() {
+		sets = append(sets, set.Spec())
+	}
+	if sets[0].Port = 0; sets[0].Shards == 0 {
+		sets[0].ServerPort = 0
+	}
+	s.AddSets(sets...)
+	return s
+}
+
+// Spec returns the description of a new set, without its backup.
+func (s *Set) Spec() bundle.Set {
+	set := bundle.Set{Name: s.Name, Layout: s.Layout}
+	for _, name := range slices.Sorted(maps.Keys(s.Settings)) {
+		switch value := conf.QuoteIfNeeded(s.Settings[name]); {
 		case name == "quorum": // not a directive
 		case desired.IsMasterOption(name):
-			s.SentinelSettings = append(s.SentinelSettings, "sentinel "+name+" "+s.Master+" "+value)
+			set.SentinelSettings = append(set.SentinelSettings, "sentinel "+name+" "+s.Name+" "+value)
 		default:
-			s.ServerSettings = append(s.ServerSettings, name+" "+value)
+			set.ServerSettings = append(set.ServerSettings, name+" "+value)
 		}
 	}
-	return s
+	return set
+}
+
+// HasLine reports whether the bundles give an item of a set the value.
+func HasLine(set bundle.Set, item desired.Item, value string) bool {
+	alone := (&Set{Name: set.Name, Settings: map[string]string{item.Name: value}}).Spec()
+	lines := slices.Concat(alone.ServerSettings, alone.SentinelSettings)
+	return item.Kind == desired.KindSetting && len(lines) == 1 && slices.Contains(slices.Concat(set.ServerSettings, set.SentinelSettings), lines[0])
 }
 
 // PortsOr returns the file's ports, completed from others.
 func (f *File) PortsOr(others bundle.Ports) bundle.Ports {
+	if f.Set.Shards == 0 {
+		others.Server = cmp.Or(f.Set.ServerPort, others.Server)
+	}
 	return bundle.Ports{Server: cmp.Or(f.Ports.Server, others.Server), Sentinel: cmp.Or(f.Ports.Sentinel, others.Sentinel),
 		Proxy: cmp.Or(f.Ports.Proxy, others.Proxy), Dashboard: cmp.Or(f.Ports.Dashboard, others.Dashboard)}
 }
 
 // FromSpec describes a deployment directory. Configuration lines that the file cannot hold stay in the directory.
 func FromSpec(s *bundle.Spec) *File {
-	f := &File{Ports: s.Ports, ValidForDays: s.ValidForDays, Names: s.Names,
-		Set: Set{Name: s.Master, Settings: map[string]string{}, Users: map[string]string{}, Backup: backupOf(s.Backup)}}
+	f := &File{Ports: s.Ports, ValidForDays: s.ValidForDays, Names: s.Names, Set: SetOf(s.Sets()[0])}
 	for _, h := range s.Hosts {
 		f.Hosts = append(f.Hosts, Host{Name: h.Name, Zone: h.Zone, Witness: h.Witness})
 	}
+	for _, set := range s.Others {
+		f.Others = append(f.Others, SetOf(set))
+	}
+	return f
+}
+
+// SetOf is like FromSpec for one set.
+func SetOf(s bundle.Set) Set {
+	set := Set{Name: s.Name, Layout: s.Layout, Settings: map[string]string{}, Users: map[string]string{}, Backup: backupOf(s.Backup)}
+	set.FirstHost = 0
 	for _, line := range s.ServerSettings {
 		words, _ := conf.SplitArgs(line) // the directory has validated it
 		name, value := desired.CanonicalName(words[0]), strings.Join(words[1:], " ")
 		if (name == "save" || name == "client-output-buffer-limit") && value != "" { // their lines accumulate
-			value = strings.TrimSpace(f.Set.Settings[name] + " " + value)
+			value = strings.TrimSpace(set.Settings[name] + " " + value)
 		}
 		if !desired.IsMasterOption(name) && CheckSetting(name, value) == nil {
-			f.Set.Settings[name] = value
+			set.Settings[name] = value
 		}
 	}
 	for _, line := range s.SentinelSettings {
 		if words, _ := conf.SplitArgs(line); len(words) == 4 && desired.IsMasterOption(strings.ToLower(words[1])) {
-			f.Set.Settings[strings.ToLower(words[1])] = words[3]
+			set.Settings[strings.ToLower(words[1])] = words[3]
 		}
 	}
-	return f
+	return set
 }
 
 func backupOf(s *bundle.BackupSpec) *Backup {

@@ -85,7 +85,7 @@ func (p *parser) file() shape {
 		field{"hosts", "The hosts that run a data server and a sentinel, as HOST or HOST@ZONE", p.members(false)},
 		field{"witnesses", "The hosts that run only a sentinel", p.members(true)},
 		field{"applications", "The hosts that run a local proxy", p.applications()},
-		field{"sets", "The replica set, under its master name", p.sets()},
+		field{"sets", "The replica sets and sharded clusters, by name. Each runs on all hosts", p.sets()},
 		field{"binary", "Path of the binary that all hosts must run", text(&p.Binary).then(p.checkSoftware)},
 		field{"package", "Path of the Debian package that all hosts must run", text(&p.Package).then(p.checkSoftware)},
 		field{"ssh", "Overrides your ssh configuration", record(
@@ -123,8 +123,10 @@ func (p *parser) addName(s string) error {
 }
 
 func (p *parser) checkWhole() error {
-	if quorum, _ := strconv.Atoi(p.Set.Settings["quorum"]); quorum > len(p.Hosts) {
-		return fmt.Errorf("%d hosts cannot reach a quorum of %d", len(p.Hosts), quorum)
+	for _, set := range p.Sets() {
+		if quorum, _ := strconv.Atoi(set.Settings["quorum"]); quorum > len(p.Hosts) {
+			return fmt.Errorf("%d hosts cannot reach a quorum of %d", len(p.Hosts), quorum)
+		}
 	}
 	spec := p.Spec()
 	if err := spec.Validate(); err != nil {
@@ -207,30 +209,57 @@ func (p *parser) applications() shape {
 }
 
 func (p *parser) sets() shape {
-	set := record(
-		field{"settings", "Directives of the data servers, and options of SENTINEL SET", p.settings()},
-		field{"users", "ACL rules by user name, without passwords", p.users()},
-		field{"backup", "Continuous backups", p.backup()})
-	return mapping(object{"additionalProperties": set.schema, "maxProperties": 1}, func(name string) (shape, error) {
-		switch {
-		case slices.Contains([]string{"settings", "users", "backup"}, name) && p.Set.Name != "":
-			return set, fmt.Errorf("indent %s below the name of the set", name)
-		case p.Set.Name != "":
-			return set, errors.New("a deployment has one set; give another its own file, directory and hosts")
+	return mapping(object{"additionalProperties": p.set(new(Set)).schema}, func(name string) (shape, error) {
+		set := &p.Set
+		if p.Set.Name != "" {
+			if slices.Contains([]string{"settings", "users", "backup", "kind", "shards", "port"}, name) {
+				return shape{}, fmt.Errorf("indent %s below the name of the set", name)
+			}
+			p.Others = append(p.Others, Set{Settings: map[string]string{}, Users: map[string]string{}})
+			set = &p.Others[len(p.Others)-1]
 		}
-		p.Set.Name = name
-		return set, bundle.CheckProxyName(name)
+		set.Name = name
+		return p.set(set), bundle.CheckProxyName(name)
 	})
 }
 
-func (p *parser) settings() shape {
+func (p *parser) set(set *Set) shape {
+	kind := shape{object{"enum": []string{"durable", "cache"}}, scalar(func(s string) error {
+		if set.Cache = s == "cache"; !set.Cache && s != "durable" {
+			return fmt.Errorf("expected durable or cache; got %q", s)
+		}
+		return nil
+	}).store}
+	return record(
+		field{"kind", "A cache replicates asynchronously, evicts keys and has no AOF. Default: durable", kind},
+		field{"shards", "Makes the set a Redis Cluster. Changing the number reshards it online", number(&set.Shards, "a number of shards", 1, bundle.MaxShards)},
+		field{"port", "Its port on the local proxies. Default: 6379 for the first set, then 6381 and up", port(&set.Port, 1024)},
+		field{"shard-ports", "On the local proxies, shard N has this port plus N. Default: 7000, then 7100 and up", port(&set.ShardPorts, 1024)},
+		field{"server-port", "The port of its data servers, plus N for shard N. Default: 16381 and up; with shards, 17000 and up", port(&set.ServerPort, 1024)},
+		field{"settings", "Directives of the data servers, and options of SENTINEL SET", p.settings(set)},
+		field{"users", "ACL rules by user name, without passwords", p.users(set)},
+		field{"backup", "Continuous backups", p.backup(set)},
+	).then(func() error {
+		switch {
+		case set.Shards == 0 && set.ShardPorts != 0:
+			return errors.New("shard-ports requires shards")
+		case set.Shards > 0 && cmp.Or(set.Settings["databases"], "1") != "1":
+			return errors.New("a sharded set has only database 0")
+		case set.Cache && strings.EqualFold(set.Settings["no-loss"], "yes"):
+			return errors.New("a cache replicates asynchronously; for no-loss mode with eviction, omit kind and set maxmemory-policy")
+		}
+		return nil
+	})
+}
+
+func (p *parser) settings(set *Set) shape {
 	names := object{}
 	for _, name := range settingNames() {
 		names[name] = true
 	}
 	return mapping(object{"properties": names, "additionalProperties": scalar(nil).schema}, func(key string) (shape, error) {
 		name := desired.CanonicalName(key)
-		if _, repeated := p.Set.Settings[name]; repeated {
+		if _, repeated := set.Settings[name]; repeated {
 			return shape{}, fmt.Errorf("%s is given twice", name)
 		}
 		return scalar(func(value string) error {
@@ -238,7 +267,7 @@ func (p *parser) settings() shape {
 			if on, isBool := parseBool(value); isBool && p.checkSetting(name, value) != nil {
 				value = map[bool]string{true: "yes", false: "no"}[on]
 			}
-			p.Set.Settings[name] = value
+			set.Settings[name] = value
 			return p.checkSetting(name, value)
 		}), nil
 	})
@@ -251,11 +280,11 @@ func (p *parser) checkSetting(name, value string) error {
 	return CheckSetting(name, value)
 }
 
-func (p *parser) users() shape {
+func (p *parser) users(set *Set) shape {
 	return mapping(object{"additionalProperties": list(scalar(nil)).schema}, func(name string) (shape, error) {
 		var rules []string
 		return list(scalar(func(s string) error { rules = append(rules, strings.Fields(s)...); return nil })).then(func() error {
-			p.Set.Users[name] = strings.Join(rules, " ")
+			set.Users[name] = strings.Join(rules, " ")
 			if err := CheckUser(name, rules); err != nil || p.checks.User == nil {
 				return err
 			}
@@ -264,7 +293,7 @@ func (p *parser) users() shape {
 	})
 }
 
-func (p *parser) backup() shape {
+func (p *parser) backup(set *Set) shape {
 	b := &Backup{Encrypted: true, Options: map[string]string{}}
 	option := func(name, description string) field {
 		return field{name, description, scalar(func(s string) error {
@@ -297,10 +326,10 @@ func (p *parser) backup() shape {
 		option("s3-endpoint", "URL of an S3-compatible service"), option("s3-region", "The region of the bucket"),
 		option("s3-addressing", "How URLs name the bucket"), option("s3-sse", "Server-side encryption"), option("s3-sse-kms-key-id", "The KMS key"),
 		flag("s3-instance-metadata", "Get the credentials from the cloud's instance metadata service"),
-	).then(func() error { return p.setBackup(b) })
+	).then(func() error { return p.setBackup(set, b) })
 }
 
-func (p *parser) setBackup(b *Backup) error {
+func (p *parser) setBackup(set *Set, b *Backup) error {
 	switch {
 	case b.To == "":
 		return errors.New("the backup needs a location, such as to: s3://bucket/prefix")
@@ -311,7 +340,7 @@ func (p *parser) setBackup(b *Backup) error {
 	default:
 		b.To = path.Clean(b.To)
 	}
-	p.Set.Backup = b
+	set.Backup = b
 	if err := b.Spec().Validate(); err != nil || p.checks.Backup == nil {
 		return err
 	}

@@ -73,10 +73,12 @@ func scalar(store func(string) error) shape {
 
 func text(to *string) shape { return scalar(func(s string) error { *to = s; return nil }) }
 
-func port(to *int, lowest int) shape {
-	return shape{object{"type": "integer", "minimum": lowest, "maximum": 65535}, scalar(func(s string) (err error) {
-		if *to, err = strconv.Atoi(s); err != nil || *to < lowest || *to > 65535 {
-			return fmt.Errorf("expected a port from %d to 65535; got %q", lowest, s)
+func port(to *int, lowest int) shape { return number(to, "a port", lowest, 65535) }
+
+func number(to *int, what string, lowest, highest int) shape {
+	return shape{object{"type": "integer", "minimum": lowest, "maximum": highest}, scalar(func(s string) (err error) {
+		if *to, err = strconv.Atoi(s); err != nil || *to < lowest || *to > highest {
+			return fmt.Errorf("expected %s from %d to %d; got %q", what, lowest, highest, s)
 		}
 		return nil
 	}).store}

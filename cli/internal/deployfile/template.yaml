@@ -45,11 +45,28 @@ certificates:
 {{- end}}
 {{- end}}
 
+# Further sets share the hosts, as in `sessions: {kind: cache}` or `events: {shards: 3}`.
 sets:
-  {{quote .Set.Name}}:
+{{- range .Sets}}
+  {{quote .Name}}:
+{{- if .Cache}}
+    kind: cache
+{{- end}}
+{{- with .Shards}}
+    shards: {{.}}
+{{- end}}
+{{- with .Port}}
+    port: {{.}}
+{{- end}}
+{{- with .ShardPorts}}
+    shard-ports: {{.}}
+{{- end}}
+{{- with .ServerPort}}
+    server-port: {{.}}
+{{- end}}
     # Directives of the data servers, and options of the sentinels.
     settings:
-{{- range $name, $value := .Set.Settings}}
+{{- range $name, $value := .Settings}}
       {{$name}}: {{quote $value}}
 {{- else}}
       # maxmemory: 4gb
@@ -58,14 +75,14 @@ sets:
 
     # ACL rules. A new user's password is written to the deployment directory.
     users:
-{{- range $name, $rules := .Set.Users}}
+{{- range $name, $rules := .Users}}
       {{quote $name}}: {{quote $rules}}
 {{- else}}
       # reports: "+@read +@connection ~orders:*"
 {{- end}}
 
     # Continuous backups, to S3 or to a directory of the backup host.
-{{- with .Set.Backup}}
+{{- with .Backup}}
     backup:
       {{if .Host.Name}}host: {{entry .Host}}{{else}}# host: backup1.example.com{{end}}
       to: {{quote .To}}
@@ -77,4 +94,5 @@ sets:
 {{- end}}
 {{- else}}
     # backup: {host: backup1.example.com, to: s3://backups/orders, keep: 14d}
+{{- end}}
 {{- end}}

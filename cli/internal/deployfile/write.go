@@ -73,6 +73,7 @@ func Amend(text []byte, before, after *File) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+	f = f.Anchored(after.Set.Name)
 	unedited, changed := bytes.Equal(f.Text(), text), f.follow(before, after)
 	if len(changed) == 0 {
 		return text, nil

@@ -113,7 +113,7 @@ func (in *backupInstaller) chooseName(context.Context) error {
 		switch old, err := bundle.ParseBackupManifest(text); {
 		case err != nil:
 			return fmt.Errorf("%s: %w", path, err)
-		case old.ID != in.b.ID:
+		case old.ID != in.b.ID || old.Master != in.b.Master:
 		case old.Serial > in.b.Serial:
 			return fmt.Errorf("the bundle (serial %d) is older than the installed one (%d); use the latest from vedette init", in.b.Serial, old.Serial)
 		default:

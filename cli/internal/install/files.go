@@ -2,8 +2,10 @@ package install
 
 import (
 	"context"
+	"fmt"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"strings"
 
 	"github.com/vedette-ha/vedette/cli/internal/service"
@@ -50,18 +52,7 @@ func (in *installer) writeFiles(ctx context.Context, confs map[string]string, in
 		}
 	}
 	for _, c := range in.components() {
-		if err := ensureDir(c.dir, 0o750, 0o700, services); err != nil {
-			return err
-		}
-		text, missing := confs[c.Role]
-		if missing && c.Role == service.Server && in.b.Seed != nil {
-			if err := in.writeData(c, services); err != nil {
-				return err
-			}
-		}
-		if !missing {
-			in.say("Keeping %s.", c.confPath())
-		} else if err := in.put(c.confPath(), []byte(text), 0o600, services); err != nil {
+		if err := in.writeState(c, confs, services); err != nil {
 			return err
 		}
 		if !installed && exists(in.etc(c.conf)) {
@@ -71,6 +62,37 @@ func (in *installer) writeFiles(ctx context.Context, confs map[string]string, in
 	return in.writeUnits(ctx, installed)
 }
 
+// writeState creates the directory of c. Its configuration comes last, so it never starts without its data.
+func (in *installer) writeState(c component, confs map[string]string, by owner) (err error) {
+	dirs := []string{c.dir}
+	if c.Instance != "" {
+		dirs = []string{in.Root + bundle.ServerDir, filepath.Dir(c.dir), c.dir}
+	}
+	for n, dir := range dirs {
+		if stat, err := os.Lstat(dir); n > 0 && err == nil && !stat.IsDir() { // the service can write to its parent
+			return fmt.Errorf("%s is not a directory; to use another volume, mount it there", dir)
+		}
+		if err := ensureDir(dir, 0o750, 0o700, by); err != nil {
+			return err
+		}
+	}
+	text, missing := confs[c.conf]
+	if !missing {
+		in.say("Keeping %s.", c.confPath())
+		return nil
+	}
+	if c.Role == service.Server && in.b.SeedOf(c.instance) != nil {
+		err = in.writeData(c, by)
+	}
+	if nodes, path := confs[c.instance.File(nodesConf)], filepath.Join(c.dir, nodesConf); err == nil && nodes != "" && !exists(path) {
+		err = in.put(path, []byte(nodes), 0o600, by)
+	}
+	if err != nil {
+		return err
+	}
+	return in.put(c.confPath(), []byte(text), 0o600, by)
+}
+
 // writeUnits installs the binary and the systemd units. After the first installation, it only replaces
 // missing ones: installing a renewed certificate must not upgrade the host or undo an operator's edits.
 func (in *installer) writeUnits(ctx context.Context, installed bool) error {
@@ -78,8 +100,12 @@ func (in *installer) writeUnits(ctx context.Context, installed bool) error {
 	if err != nil {
 		return err
 	}
-	paths := strings.NewReplacer(defaultBinary, binary, "/var/lib/", in.Root+"/var/lib/")
-	adapt := func(u *systemd.Unit) {
+	adapt := func(u *systemd.Unit, c component) {
+		paths := strings.NewReplacer(defaultBinary, binary, bundle.SentinelDir, c.dir, bundle.ServerDir, c.dir)
+		if c.Instance != "" {
+			u.Set("Unit", "Description", "Vedette data server of "+c.instance.Monitored())
+			u.Set("Service", "StateDirectory", strings.TrimPrefix(c.instance.Dir(), "/var/lib/"))
+		}
 		for name, value := range u.Service() {
 			u.Set("Service", name, paths.Replace(value))
 		}
@@ -90,7 +116,7 @@ func (in *installer) writeUnits(ctx context.Context, installed bool) error {
 		if installed && exists(in.unitPath(c.Process)) {
 			continue
 		}
-		if err := in.writeUnit(c.Process, adapt); err != nil {
+		if err := in.writeUnit(c.Process, func(u *systemd.Unit) { adapt(u, c) }); err != nil {
 			return err
 		}
 	}

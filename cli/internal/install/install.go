@@ -46,26 +46,31 @@ type installer struct {
 	d *admin.Deployment
 }
 
-// component is the data server or the sentinel of the host.
+// component is a data server or the sentinel of the host.
 type component struct {
 	service.Process
-	dir, conf string           // state directory, and the configuration file in it
+	dir, conf string           // state directory, and the bundle's configuration file for it
 	password  reference.Secret // the administrator's
+	instance  bundle.Instance  // of a data server
 }
 
 // components returns what the host runs, in the order in which it starts.
-func (in *installer) components() []component {
-	sentinel := component{service.Process{Role: service.Sentinel, Addr: in.sentinelAddr()}, in.Root + bundle.SentinelDir, bundle.SentinelConf, reference.SentinelAdmin}
-	if in.b.Self().Witness {
-		return []component{sentinel}
+func (in *installer) components() (list []component) {
+	for _, i := range in.b.OwnInstances() {
+		list = append(list, in.server(i))
 	}
-	return []component{{service.Process{Role: service.Server, Addr: in.serverAddr()}, in.Root + bundle.ServerDir, bundle.ServerConf, reference.ServerAdmin}, sentinel}
+	return append(list, component{Process: service.Process{Role: service.Sentinel, Addr: in.sentinelAddr()},
+		dir: in.Root + bundle.SentinelDir, conf: bundle.SentinelConf, password: reference.SentinelAdmin})
 }
 
-func (in *installer) serverAddr() string   { return bundle.Addr(in.b.Host, in.b.Ports.Server) }
+func (in *installer) server(i bundle.Instance) component {
+	return component{service.Process{Role: service.Server, Addr: bundle.Addr(in.b.Host, i.Port), Instance: i.ID}, in.Root + i.Dir(), i.File(bundle.ServerConf), reference.ServerAdmin, i}
+}
+
+func (in *installer) serverAddr() string   { return in.server(in.b.Instances()[0]).Addr }
 func (in *installer) sentinelAddr() string { return bundle.Addr(in.b.Host, in.b.Ports.Sentinel) }
 
-func (c component) confPath() string { return filepath.Join(c.dir, c.conf) }
+func (c component) confPath() string { return filepath.Join(c.dir, filepath.Base(c.conf)) }
 
 func (in *installer) etc(name string) string { return filepath.Join(in.Root, bundle.ConfigDir, name) }
 
@@ -94,10 +99,13 @@ func Run(ctx context.Context, b *bundle.Bundle, o Options) error {
 	if err != nil {
 		return fmt.Errorf("%w\nNothing was changed", err)
 	}
+	if err := in.removeLeaving(ctx); err != nil {
+		return err
+	}
 	if err := in.writeFiles(ctx, confs, installed); err != nil {
 		return err
 	}
-	if strings.Contains(confs[service.Server], "\nmaxmemory auto:") {
+	if strings.Contains(confs[bundle.ServerConf], "\nmaxmemory auto:") {
 		in.say("Once all data servers run, the sentinels derive maxmemory from the smallest memory limit among them.")
 	}
 	if !in.startsServices() {
@@ -153,6 +161,9 @@ func (in *installer) checkUnused(ctx context.Context) error {
 		return fmt.Errorf("the bundle is for %s, which is not an address of this host; if it reaches this host through NAT, add --nat", in.b.Host)
 	}
 	for _, c := range in.components() {
+		if c.Role == service.Server {
+			c.dir = in.Root + bundle.ServerDir // a purge deletes all of it
+		}
 		entries, _ := os.ReadDir(c.dir + "/") // the slash follows the link that DynamicUser= leaves
 		for _, e := range entries {
 			if e.Name() != "lost+found" {
@@ -193,7 +204,7 @@ func (in *installer) keepWorkingPasswords(ctx context.Context) error {
 	logins := map[string]client.Options{service.Server: access.Node, service.Sentinel: access.Sentinel}
 	accepted := map[reference.Secret]bool{reference.Dashboard: false}
 	for _, c := range in.components() {
-		accepted[c.password] = bundle.Login(ctx, c.Addr, logins[c.Role]) == nil
+		accepted[c.password] = accepted[c.password] || bundle.Login(ctx, c.Addr, logins[c.Role]) == nil
 	}
 	if in.b.Self().Witness {
 		accepted[reference.ServerAdmin] = slices.ContainsFunc(in.b.ServerAddrs(), func(addr string) bool { return bundle.Login(ctx, addr, access.Node) == nil })

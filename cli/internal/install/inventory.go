@@ -44,10 +44,16 @@ func (o *Options) clientManifest(p service.Process) string {
 	return filepath.Join(o.Root, bundle.BackupConfigDir, p.Instance, bundle.BackupManifestFile)
 }
 
-// instances returns the names of the local proxies or backups. Purging an earlier package left only their units.
+// instances returns the names of the local proxies, backups or further data servers. Purging an earlier package left only their units.
 func (o *Options) instances(role string) (names []string) {
 	all := service.Process{Role: role, Instance: "*"}
-	for pattern, ours := range map[string]func(string) bool{o.clientManifest(all): exists, o.unitPath(all): isOurUnit} {
+	patterns := map[string]func(string) bool{o.unitPath(all): isOurUnit}
+	if role == service.Server {
+		patterns[o.Root+bundle.Instance{ID: "*"}.Dir()] = exists
+	} else {
+		patterns[o.clientManifest(all)] = exists
+	}
+	for pattern, ours := range patterns {
 		prefix, suffix, _ := strings.Cut(pattern, "*")
 		paths, _ := filepath.Glob(pattern) // Root is a plain path
 		for _, path := range paths {
@@ -68,7 +74,8 @@ func isOurUnit(path string) bool {
 func (o *Options) clientInstallation(p service.Process) installation {
 	in := installation{kind: p.Role, name: p.Instance, manifest: o.clientManifest(p), processes: []service.Process{p}}
 	if in.scratch = []string{o.workDir(p)}; p.Role == service.Proxy {
-		in.scratch = []string{o.Root + bundle.ProxySocket(p.Instance)}
+		in.scratch, _ = filepath.Glob(o.Root + bundle.ProxySocket(p.Instance+setSeparator+"*"))
+		in.scratch = append(in.scratch, o.Root+bundle.ProxySocket(p.Instance))
 	}
 	if exists(in.manifest) {
 		entries, _ := filepath.Glob(filepath.Dir(in.manifest) + "/*")
@@ -83,6 +90,9 @@ func (o *Options) hostInstallation() installation {
 	text, err := os.ReadFile(in.manifest)
 	manifest, invalid := bundle.ParseManifest(text)
 	// The data server stops first, because a master needs the sentinels to hand over its role.
+	for _, id := range o.instances(service.Server) {
+		in.processes = append(in.processes, service.Process{Role: service.Server, Instance: id})
+	}
 	for _, role := range []string{service.Server, service.Sentinel} {
 		p := service.Process{Role: role}
 		listed := invalid == nil && (role == service.Sentinel || !manifest.Self().Witness)
@@ -121,5 +131,5 @@ func (o *Options) findPID(in installation, p service.Process) int {
 	if in.kind != Host {
 		return findProcess(p.Role, filepath.Join(filepath.Dir(in.manifest), bundle.ProfileFile))
 	}
-	return findProcessIn(o.stateDir(p.Role))
+	return findProcessIn(filepath.Join(o.stateDir(p.Role), bundle.Instance{ID: p.Instance}.File("")))
 }

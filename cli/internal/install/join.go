@@ -28,32 +28,45 @@ type deployment struct {
 	master info.Server
 }
 
-// missingConfs returns the configuration files that the host lacks, by role.
+// missingConfs returns the configuration files that the host lacks, by their names in the bundle.
 func (in *installer) missingConfs(ctx context.Context) (map[string]string, error) {
 	missing := slices.DeleteFunc(in.components(), func(c component) bool { return exists(c.confPath()) })
 	if len(missing) == 0 {
 		return nil, nil
 	}
-	running, err := in.findDeployment(ctx, missing[0].Role == service.Server)
+	running, err := in.findDeployment(ctx, missing[0].Addr == in.serverAddr())
 	if err != nil {
 		return nil, err
 	}
 	confs := map[string]string{}
 	for _, c := range missing {
 		text := string(in.b.Files[c.conf])
-		if running != nil {
-			text = running.adapt(text, c.Role, in.b.Master)
+		set := running
+		if c.Role == service.Server && c.Addr != in.serverAddr() && running != nil {
+			if set, err = in.findSet(ctx, c, running); err != nil {
+				return nil, err
+			}
+		}
+		switch i := c.instance; {
+		case set != nil:
+			text = set.adapt(text, c.Role, in.b.Master)
+		case in.b.Restored[i.Set] != nil && in.b.Self().Join:
+			return nil, fmt.Errorf("this bundle lacks the data of %s; install that of the rebuild, or run vedette init --rebuild again", i.Set)
+		case i.Shard == 1 && in.b.InitialMaster(i) == in.b.Host:
+			confs[i.File(nodesConf)] = firstNode()
 		}
 		if c.Role == service.Server {
-			text = in.withMaxmemory(text, running)
+			text = in.withMaxmemory(text, set)
 		}
-		confs[c.Role] = in.localize(text)
-		if err := in.Validate(c.Role, confs[c.Role]); err != nil {
+		confs[c.conf] = in.localize(text)
+		if err := in.Validate(c.Role, confs[c.conf]); err != nil {
 			return nil, fmt.Errorf("this version of Vedette rejects the bundle's configuration: %w", err)
 		}
 	}
 	return confs, nil
 }
+
+var errStillMaster = errors.New("the sentinels still regard this host as the master, but it has no data; they must fail over first (see vedette why)")
 
 // findDeployment returns the running replica set, or nil if this is its first installation. newServer
 // means that this host's data server has no configuration, and probably no data. Such a server becomes
@@ -71,7 +84,7 @@ func (in *installer) findDeployment(ctx context.Context, newServer bool) (found 
 		case err != nil:
 			return true, err
 		case newServer && strings.EqualFold(r.Master, own):
-			return false, errors.New("the sentinels still regard this host as the master, but it has no data; they must fail over first (see vedette why)")
+			return false, errStillMaster
 		}
 		if err := in.b.CheckPasswords(ctx, in.d.Access(), r); err != nil {
 			return !errors.Is(err, bundle.ErrUnreachable), err

@@ -23,6 +23,8 @@ func (in *installer) withMaxmemory(text string, running *deployment) string {
 		return text
 	case running != nil && running.master.MaxmemoryAuto == 0:
 		return fmt.Sprintf("%s\nmaxmemory %d\n", text, running.master.MemoryMax)
+	case in.b.SharesMemory():
+		return text
 	}
 	return fmt.Sprintf("%s\nmaxmemory auto:%d\n", text, len(in.b.DataHosts()))
 }
@@ -37,6 +39,9 @@ func (in *installer) serverInfo(ctx context.Context, addr string) (info.Server, 
 
 // reportMaxmemory briefly waits until the data servers that respond have their limit, and prints it.
 func (in *installer) reportMaxmemory(ctx context.Context) {
+	if in.b.SharesMemory() {
+		return
+	}
 	var shown info.Server
 	err := service.Await(ctx, "maxmemory", min(in.Wait, 3*settleTimeout), func(string) {}, func() (bool, error) {
 		for _, addr := range in.b.ServerAddrs() {

@@ -49,6 +49,9 @@ func RunProxy(ctx context.Context, a *bundle.Application, o Options) error {
 	}
 	profile := in.etc(bundle.ProfileFile)
 	moved := in.rebuilt && losesSentinels(profile, in.a.Files[bundle.ProfileFile])
+	if err := in.switchToSets(ctx); err != nil {
+		return err
+	}
 	if err := in.writeFiles(ctx); err != nil {
 		return err
 	}
@@ -81,7 +84,15 @@ func (in *proxyInstaller) socket() string { return in.Root + bundle.ProxySocket(
 
 // arguments returns the proxy's command line. Every local user may connect to the socket, as to the port.
 func (in *proxyInstaller) arguments() string {
-	return fmt.Sprintf("proxy --profile %s --port %d --unixsocket %s --unixsocketperm 666 --lend-certificate", in.etc(bundle.ProfileFile), in.port, in.socket())
+	own := in.listenArguments()
+	if in.usesSets() {
+		own = " --sets " + in.etc(setsFile)
+	}
+	return fmt.Sprintf("proxy --profile %s%s --unixsocketperm 666 --lend-certificate", in.etc(bundle.ProfileFile), own)
+}
+
+func (in *proxyInstaller) listenArguments() string {
+	return fmt.Sprintf(" --port %d --unixsocket %s", in.port, in.socket())
 }
 
 // installedProxies returns the host's local proxies by name.
@@ -139,12 +150,12 @@ func (in *proxyInstaller) chooseName(context.Context) error {
 
 var portArgument = regexp.MustCompile(`.* --port[ =](\d+)`)
 
-// unitPort returns the port in the unit of a local proxy, or 0. The unit is the only record of it.
+// unitPort returns the port in the unit of a local proxy, or 0. Only the unit or its setsFile records it.
 func (o *Options) unitPort(name string) int {
 	text, _ := os.ReadFile(o.unitPath(service.Process{Role: service.Proxy, Instance: name}))
 	unit, _ := systemd.ParseUnit(text) // the settings before an invalid line still count
 	port := 0
-	if m := portArgument.FindStringSubmatch(unit.Service()["ExecStart"]); m != nil {
+	if m := portArgument.FindStringSubmatch(unit.Service()["ExecStart"] + " " + o.firstSetLine(name)); m != nil {
 		port, _ = strconv.Atoi(m[1])
 	}
 	return port
@@ -162,7 +173,7 @@ func (in *proxyInstaller) choosePort(context.Context) error {
 	default:
 		return nil
 	}
-	in.port = cmp.Or(in.ProxyPort, bundle.ProxyPort)
+	in.port = cmp.Or(in.port, in.ProxyPort, bundle.ProxyPort)
 	if user := in.portUser(); user != "" {
 		return fmt.Errorf("port %d belongs to %s; choose another for the proxy with --port", in.port, user)
 	}
@@ -177,7 +188,7 @@ func (in *proxyInstaller) portUser() string {
 	}
 	proxies, _ := in.installedProxies() // chooseName has read them
 	for name := range proxies {
-		if in.unitPort(name) == in.port {
+		if name != in.name && in.unitPort(name) == in.port {
 			return "the proxy " + name
 		}
 	}
@@ -219,6 +230,9 @@ func (in *proxyInstaller) writeFiles(ctx context.Context) error {
 			return err
 		}
 	}
+	if err := in.writeSets(in.listenArguments()); err != nil {
+		return err
+	}
 	// The certificate comes last, because it tells vedette rotate that the other files are in place.
 	for _, file := range []string{bundle.ApplicationManifestFile, bundle.CAFile,
 		string(reference.SentinelLocalProxy), string(reference.ServerLocalProxy), bundle.ProfileFile, bundle.ProxyCertFile} {
@@ -244,6 +258,8 @@ func (in *proxyInstaller) adaptUnit(u *systemd.Unit, binary string) {
 	u.Set("Unit", "Description", "Vedette local proxy for "+in.name)
 	u.Remove("Service", "EnvironmentFile")
 	u.Set("Service", "ExecStart", binary+" "+in.arguments())
-	setFixedUser(u, proxyUser)
+	if setFixedUser(u, proxyUser); in.usesSets() {
+		u.Set("Service", "FileDescriptorStoreMax", setsStoreSize)
+	}
 	u.Set("Service", "StateDirectory", filepath.Base(bundle.ProxySocketDir))
 }

@@ -33,7 +33,7 @@ func (in *proxyInstaller) awaitService(ctx context.Context) error {
 		return err
 	}
 	err = in.awaitStart(ctx, in.process(), func() (bool, error) {
-		err := errors.Join(tryDial(ctx, "unix", in.socket()), tryDial(ctx, "tcp", in.process().Addr))
+		err := errors.Join(tryDial(ctx, "unix", in.socket()), tryDial(ctx, "tcp", in.process().Addr), in.checkSets(ctx))
 		return err == nil, err
 	})
 	if err != nil {
@@ -69,6 +69,10 @@ func (in *proxyInstaller) checkRoute(ctx context.Context, a admin.Access) (maste
 		return master, true, rejected(reference.LocalProxyUser, reference.SentinelLocalProxy)
 	} else if err != nil {
 		return master, false, err
+	}
+	if len(in.a.Sets) > 0 && in.a.Sets[0].Shards > 0 { // the socket leads to no particular shard
+		err := bundle.Login(ctx, master, a.Node)
+		return master, err == nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, a.Timeout)
 	defer cancel()

@@ -17,7 +17,7 @@ import (
 // writeData gives a data server the bundle's data, unless it has some. It runs before the server's
 // configuration is written, so an interruption cannot leave a server that would start empty.
 func (in *installer) writeData(server component, by owner) error {
-	path := filepath.Join(server.dir, in.b.Seed.File)
+	path := filepath.Join(server.dir, in.b.SeedOf(server.instance).File)
 	if manifests, _ := filepath.Glob(filepath.Join(server.dir, "*", "*.manifest")); exists(path) || len(manifests) > 0 {
 		in.say("Keeping the data in %s.", server.dir)
 		return nil
@@ -27,7 +27,7 @@ func (in *installer) writeData(server component, by owner) error {
 		if err := f.Chown(by.uid, by.gid); err != nil {
 			return err
 		}
-		return in.b.WriteData(f)
+		return in.b.WriteData(server.instance, f)
 	})
 }
 
@@ -43,7 +43,7 @@ func (in *installer) adoptManaged(ctx context.Context) error {
 		if len(p.Masters) == 0 {
 			return false, errors.New("no sentinel responds")
 		}
-		g, err := manage.Open(in.d, p)
+		g, err := manage.Select(in.d, p, in.b.Master)
 		if err == nil {
 			_, err = g.Commit(ctx, desired.Change{Op: desired.Adopt, Items: seed.Managed, Ignored: seed.Ignored})
 		}

@@ -46,6 +46,9 @@ func (in *installer) awaitService(ctx context.Context) error {
 	} else {
 		in.say("The data server and the sentinel are running with the bundle's certificate.")
 	}
+	if err := in.joinShards(ctx); err != nil {
+		return err
+	}
 	absent := in.absentHosts(ctx)
 	// The sentinels find each other through the master.
 	if 2*len(absent) < len(in.b.Hosts) && !slices.Contains(absent, in.b.DataHosts()[0].Name) {
@@ -58,8 +61,13 @@ func (in *installer) awaitService(ctx context.Context) error {
 		return nil
 	}
 	err := in.awaitServers(ctx, "this host to join", func() (bool, error) {
-		err := in.checkJoined(ctx, in.d.Inspect(ctx))
-		return err == nil, err
+		p := in.d.Inspect(ctx)
+		for n, i := range in.b.Instances() {
+			if err := in.checkJoined(ctx, p, i); err != nil && (n == 0 || i.MasterIn(p) != nil) { // vedette apply starts the others
+				return false, err
+			}
+		}
+		return true, nil
 	})
 	if err != nil {
 		return fmt.Errorf("%w\nThe services keep running. See vedette status, or run this command again to continue waiting", err)
@@ -105,9 +113,9 @@ func (in *installer) absentHosts(ctx context.Context) []string {
 
 // checkJoined returns why this host is not yet a working member. During the first installation, the
 // replica set must also be complete, because that enables no-loss mode.
-func (in *installer) checkJoined(ctx context.Context, p *admin.Snapshot) (err error) {
-	server, sentinel := in.serverAddr(), p.Sentinel(in.sentinelAddr())
-	m := p.Master(in.b.Master)
+func (in *installer) checkJoined(ctx context.Context, p *admin.Snapshot, i bundle.Instance) (err error) {
+	server, sentinel := in.server(i).Addr, p.Sentinel(in.sentinelAddr())
+	m := i.MasterIn(p)
 	switch {
 	case m == nil || !m.Answered:
 		err = errors.New("the master is not responding")

@@ -48,6 +48,15 @@ func Open(d *admin.Deployment, p *admin.Snapshot) (*Group, error) {
 	return g, nil
 }
 
+// Select returns the group with a name, among the masters in p.
+func Select(d *admin.Deployment, p *admin.Snapshot, name string) (*Group, error) {
+	masters := slices.DeleteFunc(slices.Clone(p.Masters), func(m admin.Master) bool { return m.Name != name && m.Cluster != name })
+	if len(masters) == 0 {
+		return nil, fmt.Errorf("the sentinels do not list %s", name)
+	}
+	return Open(d, &admin.Snapshot{Masters: masters, Sentinels: p.Sentinels})
+}
+
 // ErrUnsupported is returned for sentinels that cannot manage settings and users.
 var ErrUnsupported = errors.New("these sentinels cannot manage settings and users: upgrade them to this version of Vedette")
 

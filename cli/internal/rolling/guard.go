@@ -60,3 +60,11 @@ func (g Guard) Restart(ctx context.Context, p service.Process, restart func(cont
 	}
 	return g.r.restartWith(ctx, *g.r.s.process(p), restart)
 }
+
+// HandOver makes a replica the successor of the master p.
+func (g Guard) HandOver(ctx context.Context, p service.Process, replica string) error {
+	if is := g.r.s.process(p); is != nil && is.leads {
+		return g.r.failOverTo(ctx, *is, replica)
+	}
+	return nil
+}

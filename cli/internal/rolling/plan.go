@@ -163,7 +163,7 @@ func (s *state) setReady(o *Policy, m *admin.Master) error {
 func (s *state) surprise(before *state, target service.Process, switched string) error {
 	for i := range before.processes {
 		was := &before.processes[i]
-		if is := s.process(was.Process); was.Process != target && is != nil && is.runID != "" && was.runID != "" && is.runID != was.runID {
+		if is := s.process(was.Process); !was.Is(target) && is != nil && is.runID != "" && was.runID != "" && is.runID != was.runID {
 			return fmt.Errorf("the %v has restarted unexpectedly", was)
 		}
 	}

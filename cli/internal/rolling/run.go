@@ -117,6 +117,7 @@ func (r *runner) prepare(ctx context.Context) (proceed bool, err error) {
 // stoppedByInterruption returns the process that an earlier run stopped and did not get back, or nil.
 func (r *runner) stoppedByInterruption() *process {
 	if p := r.s.process(r.j.Current); p != nil && p.runID == "" && p.refused {
+		p.Process = r.j.Current // it cannot report its instance
 		return p
 	}
 	return nil
@@ -290,9 +291,11 @@ func (r *runner) restartWith(ctx context.Context, p process, restart func(contex
 }
 
 // failOver hands the master's role to a replica, without loss or not at all.
-func (r *runner) failOver(ctx context.Context, p process) error {
+func (r *runner) failOver(ctx context.Context, p process) error { return r.failOverTo(ctx, p, "") }
+
+func (r *runner) failOverTo(ctx context.Context, p process, replica string) error {
 	r.say("Failing over %s from %s.", p.set, p.Addr)
-	request := admin.SwitchRequest{Name: p.set, Sentinel: r.s.Master(p.set).Source, Coordinated: true}
+	request := admin.SwitchRequest{Name: p.set, Sentinel: r.s.Master(p.set).Source, To: replica, Coordinated: true}
 	var f *admin.Failover
 	// The sentinels refuse until they have checked a replica that has just restarted.
 	err := service.Await(ctx, "the sentinels to accept the failover", min(r.Wait, briefWait), r.Progress, func() (done bool, err error) {

@@ -18,6 +18,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/admin"
 	"github.com/vedette-ha/vedette/internal/client"
 	"github.com/vedette-ha/vedette/internal/info"
+	"github.com/vedette-ha/vedette/internal/reference/bundle"
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
@@ -50,7 +51,7 @@ type set struct {
 }
 
 func (s *state) process(p service.Process) *process {
-	if i := slices.IndexFunc(s.processes, func(q process) bool { return q.Process == p }); i >= 0 {
+	if i := slices.IndexFunc(s.processes, func(q process) bool { return q.Is(p) }); i >= 0 {
 		return &s.processes[i]
 	}
 	return nil
@@ -65,8 +66,9 @@ func observe(ctx context.Context, d *admin.Deployment) *state {
 		fields := info.Map(reply.Text())
 		p.runID, p.version = fields["run_id"], info.ParseServer(reply.Text(), s.At).Version
 		p.pid, _ = strconv.Atoi(fields["process_id"])
+		p.Instance = bundle.InstanceID(fields["config_file"])
 		// One process may be known under two addresses, or be monitored under two names.
-		if !slices.ContainsFunc(s.processes, func(q process) bool { return q.Process == p.Process || p.runID != "" && q.runID == p.runID }) {
+		if !slices.ContainsFunc(s.processes, func(q process) bool { return q.Is(p.Process) || p.runID != "" && q.runID == p.runID }) {
 			s.processes = append(s.processes, p)
 		}
 	}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"net"
 	"net/http"
@@ -47,13 +46,16 @@ func (r *Rotator) connect(ctx context.Context) error {
 		return err
 	}
 	p := admin.AfterElection(ctx, r.live.Inspect, (*admin.Snapshot).Electing)
-	m := p.Master(spec.Master)
-	if m == nil || !m.Answered {
-		return errors.New("the sentinels report no working master; see vedette status")
-	}
-	known := []string{m.Addr}
-	for i := range m.Replicas {
-		known = append(known, m.Replicas[i].Addr)
+	var known []string
+	for _, instance := range spec.Instances() {
+		m := instance.MasterIn(p)
+		if m == nil || !m.Answered {
+			return fmt.Errorf("the sentinels report no working master of %s; see vedette status", instance.Monitored())
+		}
+		known = append(known, m.Addr)
+		for i := range m.Replicas {
+			known = append(known, m.Replicas[i].Addr)
+		}
 	}
 	for i := range p.Sentinels {
 		known = append(known, p.Sentinels[i].Addr)
@@ -66,8 +68,15 @@ func (r *Rotator) connect(ctx context.Context) error {
 			return fmt.Errorf("the sentinels list %s, which is not in %s and would be locked out; remove it, or add --force and update it yourself", addr, r.dir.Path)
 		}
 	}
-	r.group, err = manage.Open(r.live, p)
-	return err
+	r.groups = nil
+	for _, set := range spec.Sets() {
+		g, err := manage.Select(r.live, p, set.Name)
+		if err != nil {
+			return err
+		}
+		r.groups = append(r.groups, g)
+	}
+	return nil
 }
 
 // HostSerials logs in to every data server and sentinel, and returns the serial number of the oldest bundle
@@ -126,9 +135,15 @@ func (r *Rotator) Lagging(ctx context.Context) (l Lagging, err error) {
 	if err != nil {
 		return l, err
 	}
-	backup, err := r.laggingBackup(ctx)
-	l.Proxies, l.Backup, l.Reasons = len(proxies) > 0, len(backup) > 0, slices.Concat(l.Reasons, proxies, backup)
-	return l, err
+	l.Proxies, l.Reasons = len(proxies) > 0, append(l.Reasons, proxies...)
+	for _, g := range r.groups {
+		backup, err := r.laggingBackup(ctx, g.Name)
+		if err != nil {
+			return l, err
+		}
+		l.Backup, l.Reasons = l.Backup || len(backup) > 0, append(l.Reasons, backup...)
+	}
+	return l, nil
 }
 
 // dashboardRejects detects a host whose earlier version of vedette install has kept the dashboard's
@@ -166,7 +181,7 @@ func (r *Rotator) laggingProxies(ctx context.Context) (reasons []string, err err
 	spec, byID, embedded := &r.dir.Spec, map[string]string{}, map[string]bool{}
 	present := map[string]bool{} // by address
 	for _, addr := range r.sentinels() {
-		list, err := r.askSentinel(ctx, addr, "SENTINEL", "PROXIES", spec.Master)
+		list, err := r.askSentinel(ctx, addr, "SENTINEL", "PROXIES", spec.Instances()[0].Monitored())
 		if err != nil {
 			return nil, err
 		}
@@ -187,7 +202,7 @@ func (r *Rotator) laggingProxies(ctx context.Context) (reasons []string, err err
 	for _, host := range spec.Retired {
 		present[bundle.Addr(host, spec.Ports.Proxy)] = true
 	}
-	if m := r.live.Inspect(ctx).Master(spec.Master); m != nil {
+	if m := spec.Instances()[0].MasterIn(r.live.Inspect(ctx)); m != nil {
 		for _, p := range m.GoneProxies {
 			if p.Sentinel == "" && !present[p.Addr] {
 				reasons = append(reasons, "the proxy "+admin.Printable(p.Addr)+" is down")
@@ -199,10 +214,10 @@ func (r *Rotator) laggingProxies(ctx context.Context) (reasons []string, err err
 }
 
 // laggingBackup checks the latest report of `vedette backup run`, however old it is.
-func (r *Rotator) laggingBackup(ctx context.Context) (reasons []string, err error) {
+func (r *Rotator) laggingBackup(ctx context.Context, set string) (reasons []string, err error) {
 	var all *topology.Backups
 	for _, addr := range r.sentinels() {
-		v, err := r.askSentinel(ctx, addr, "SENTINEL", "BACKUP", r.dir.Spec.Master, "GET")
+		v, err := r.askSentinel(ctx, addr, "SENTINEL", "BACKUP", set, "GET")
 		if err != nil {
 			return nil, err
 		}

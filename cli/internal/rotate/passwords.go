@@ -23,11 +23,11 @@ func (r *Rotator) rotated(users []reference.User) []reference.User {
 
 // serverUsers returns the data servers' users to rotate. The sentinels rotate one user at a time, so the one
 // at which an earlier run was interrupted comes first.
-func (r *Rotator) serverUsers(ctx context.Context) (users []reference.User, s desired.Summary, err error) {
+func (r *Rotator) serverUsers(ctx context.Context, g *manage.Group) (users []reference.User, s desired.Summary, err error) {
 	if users = r.rotated(reference.ServerUsers()); len(users) == 0 {
 		return nil, s, nil
 	}
-	if s, err = r.group.Summary(ctx); err != nil {
+	if s, err = g.Summary(ctx); err != nil {
 		return nil, s, err
 	}
 	users = slices.DeleteFunc(users, func(u reference.User) bool { return slices.Contains(s.Deleted, u.Name) })
@@ -42,8 +42,8 @@ func (r *Rotator) serverUsers(ctx context.Context) (users []reference.User, s de
 
 // unmanagedItems returns what the sentinels will manage only because of the rotation. It is released
 // afterward, since vedette init --update leaves managed users alone.
-func (r *Rotator) unmanagedItems(ctx context.Context) (items []desired.Item, err error) {
-	users, s, err := r.serverUsers(ctx)
+func (r *Rotator) unmanagedItems(ctx context.Context, g *manage.Group) (items []desired.Item, err error) {
+	users, s, err := r.serverUsers(ctx, g)
 	for _, u := range users {
 		if !slices.Contains(s.Users, u.Name) {
 			items = append(items, desired.Item{Kind: desired.KindUser, Name: u.Name})
@@ -76,21 +76,27 @@ func requireSaved(_ string, progress []desired.Progress) error {
 
 // addPasswords makes every process accept the new passwords too.
 func (r *Rotator) addPasswords(ctx context.Context, secrets reference.Secrets) error {
-	users, _, err := r.serverUsers(ctx)
+	for _, g := range r.groups {
+		if err := r.addServerPasswords(ctx, g, secrets); err != nil {
+			return err
+		}
+	}
+	return r.setSentinelPasswords(ctx, secrets)
+}
+
+func (r *Rotator) addServerPasswords(ctx context.Context, g *manage.Group, secrets reference.Secrets) error {
+	users, _, err := r.serverUsers(ctx, g)
 	if err != nil {
 		return err
 	}
 	var revision uint64
 	for _, u := range users {
-		if revision, err = r.group.Commit(ctx, desired.Change{Op: desired.SetUser, User: u.Name, Rules: []string{"#" + desired.Hash(secrets[u.Password])}}); err != nil {
+		if revision, err = g.Commit(ctx, desired.Change{Op: desired.SetUser, User: u.Name, Rules: []string{"#" + desired.Hash(secrets[u.Password])}}); err != nil {
 			return fmt.Errorf("add the new password of %s: %w", u.Name, err)
 		}
 	}
-	progress, err := r.group.Await(ctx, revision)
-	if err = cmp.Or(err, requireSaved("", progress)); err != nil {
-		return err
-	}
-	return r.setSentinelPasswords(ctx, secrets)
+	progress, err := g.Await(ctx, revision)
+	return cmp.Or(err, requireSaved("", progress))
 }
 
 // setSentinelPasswords applies rules to the sentinels' users, and then adds their new passwords.
@@ -119,7 +125,29 @@ func (r *Rotator) switchSentinels(ctx context.Context, secrets reference.Secrets
 	if secrets[reference.ClusterSecret] == "" {
 		return nil
 	}
+	for _, g := range r.groups {
+		if set, _ := r.dir.Spec.Set(g.Name); set.Shards > 0 {
+			if err := switchBus(ctx, g, secrets.BusSecret()); err != nil {
+				return fmt.Errorf("change the cluster-secret of %s: %w", g.Name, err)
+			}
+		}
+	}
 	return r.tellSentinels(ctx, []any{"SENTINEL", "CONFIG", "SET", "sentinel-pass", secrets[reference.SentinelPeer], "cluster-secret", secrets[reference.ClusterSecret]})
+}
+
+// switchBus changes the secret of a cluster bus, which accepts only one. It goes through the Raft log, so that no
+// interruption leaves the nodes with different ones.
+func switchBus(ctx context.Context, g *manage.Group, secret string) error {
+	const name = "cluster-secret"
+	revision, err := g.Commit(ctx, desired.Change{Op: desired.SetSettings, Settings: map[string]string{name: secret}})
+	if err != nil {
+		return err
+	}
+	progress, err := g.Await(ctx, revision)
+	if err = cmp.Or(err, requireSaved("", progress)); err == nil {
+		_, err = g.Commit(ctx, desired.Change{Op: desired.Unset, Items: []desired.Item{{Kind: desired.KindSetting, Name: name}}})
+	}
+	return err
 }
 
 // secretTimeout is far above the few hello periods after which sentinels drop a previous cluster secret.
@@ -141,13 +169,22 @@ func (r *Rotator) revokePasswords(ctx context.Context, secrets reference.Secrets
 			return err
 		}
 	}
-	users, _, err := r.serverUsers(ctx)
+	for _, g := range r.groups {
+		if err := r.revokeServerPasswords(ctx, g, secrets); err != nil {
+			return err
+		}
+	}
+	return r.setSentinelPasswords(ctx, secrets, "resetpass")
+}
+
+func (r *Rotator) revokeServerPasswords(ctx context.Context, g *manage.Group, secrets reference.Secrets) error {
+	users, _, err := r.serverUsers(ctx, g)
 	if err != nil {
 		return err
 	}
 	for _, u := range users {
 		// Overlap moves masterauth and auth-pass to the new password, and verifies that.
-		rotation := &manage.Rotation{Group: r.group, User: u.Name, Password: secrets[u.Password], Report: requireSaved}
+		rotation := &manage.Rotation{Group: g, User: u.Name, Password: secrets[u.Password], Report: requireSaved}
 		if err = rotation.Overlap(ctx); err == nil && u.Password == reference.ServerSentinel {
 			err = r.tellSentinels(ctx, []any{"SENTINEL", "FLUSHCONFIG"})
 		}
@@ -158,11 +195,12 @@ func (r *Rotator) revokePasswords(ctx context.Context, secrets reference.Secrets
 			return fmt.Errorf("revoke the old password of %s: %w", u.Name, err)
 		}
 	}
-	if err := r.setSentinelPasswords(ctx, secrets, "resetpass"); err != nil {
-		return err
+	items := r.dir.Spec.Rotation.UnmanagedIn[g.Name]
+	if g.Name == r.dir.Spec.Master {
+		items = r.dir.Spec.Rotation.Unmanaged
 	}
-	if items := r.dir.Spec.Rotation.Unmanaged; len(items) > 0 {
-		_, err = r.group.Commit(ctx, desired.Change{Op: desired.Unset, Items: items})
+	if len(items) > 0 {
+		_, err = g.Commit(ctx, desired.Change{Op: desired.Unset, Items: items})
 	}
 	return err
 }

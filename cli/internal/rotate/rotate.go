@@ -13,6 +13,7 @@ import (
 	"github.com/vedette-ha/vedette/cli/internal/manage"
 	"github.com/vedette-ha/vedette/cli/internal/service"
 	"github.com/vedette-ha/vedette/internal/admin"
+	"github.com/vedette-ha/vedette/internal/desired"
 	"github.com/vedette-ha/vedette/internal/reference"
 	"github.com/vedette-ha/vedette/internal/reference/bundle"
 )
@@ -39,8 +40,8 @@ type Rotator struct {
 	dir *bundle.Directory
 
 	// The rest is set by connect.
-	live  *admin.Deployment
-	group *manage.Group
+	live   *admin.Deployment
+	groups []*manage.Group // one for each set
 }
 
 // Open fails unless every host is in service.
@@ -54,12 +55,14 @@ func Open(ctx context.Context, d *bundle.Directory, o Options) (*Rotator, error)
 }
 
 // Begin generates the new values.
-func (r *Rotator) Begin(ctx context.Context) error {
-	unmanaged, err := r.unmanagedItems(ctx)
-	if err == nil {
-		err = r.dir.BeginRotation(r.Kind, unmanaged, time.Now())
+func (r *Rotator) Begin(ctx context.Context) (err error) {
+	unmanaged := map[string][]desired.Item{}
+	for _, g := range r.groups {
+		if unmanaged[g.Name], err = r.unmanagedItems(ctx, g); err != nil {
+			return err
+		}
 	}
-	if err != nil {
+	if err := r.dir.BeginRotation(r.Kind, unmanaged, time.Now()); err != nil {
 		return err
 	}
 	return r.dir.Save(time.Now(), false)

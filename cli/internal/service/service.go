@@ -29,10 +29,13 @@ const (
 type Process struct {
 	Role     string
 	Addr     string // host:port
-	Instance string `json:",omitempty"` // tells the proxies or backups of one host apart
+	Instance string `json:",omitempty"` // tells the data servers, proxies or backups of one host apart
 }
 
 func (p Process) String() string { return p.Role + " " + p.Addr }
+
+// Is reports whether p and q are the same process. Only one of them may know its instance.
+func (p Process) Is(q Process) bool { return p.Role == q.Role && p.Addr == q.Addr }
 
 // Unit returns the name of the process's systemd unit.
 func (p Process) Unit() string {

@@ -24,7 +24,7 @@ import (
 func (u *updater) discover(ctx context.Context) (list []Process, err error) {
 	spec := u.spec
 	p := admin.AfterElection(ctx, u.d.Inspect, (*admin.Snapshot).Electing)
-	m := p.Master(spec.Master)
+	m := spec.Instances()[0].MasterIn(p)
 	if m == nil {
 		_, _, err := bundle.AskForMaster(ctx, u.d)
 		return nil, cmp.Or(err, bundle.ErrUnreachable)
@@ -101,7 +101,7 @@ func (u *updater) read(ctx context.Context, p Process) (state, error) {
 		s.options = summary.MasterOptions
 		return s, err
 	}
-	for _, setting := range new(reference.Deployment).ServerSettings() {
+	for _, setting := range slices.Concat(new(reference.Deployment).ServerSettings(), u.merge.to.ServerSettings()) {
 		v, err := u.send(ctx, p, "CONFIG", "GET", setting.Name)
 		if err != nil {
 			return s, err

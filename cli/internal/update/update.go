@@ -26,13 +26,24 @@ type updater struct {
 }
 
 // Run updates every process that responds, and makes it save its configuration. It can be repeated. An
-// error means that nothing was changed.
-func Run(ctx context.Context, dir *bundle.Directory, dryRun bool) (r Report, err error) {
+// error means that nothing was changed in one of the sets, and those after it.
+func Run(ctx context.Context, dir *bundle.Directory, dryRun bool) (all Report, err error) {
+	for _, set := range dir.Spec.Sets() {
+		r, err := updateSet(ctx, dir, dir.Spec.Only(set), dryRun)
+		if err != nil {
+			return all, err
+		}
+		all = Report{append(all.Processes, r.Processes...), append(all.Steps, r.Steps...), all.SavesBesideAOF || r.SavesBesideAOF}
+	}
+	return all, nil
+}
+
+func updateSet(ctx context.Context, dir *bundle.Directory, s *bundle.Spec, dryRun bool) (r Report, err error) {
 	access, err := dir.Access(time.Now())
 	if err != nil {
 		return r, err
 	}
-	s := &dir.Spec
+	access.Master = s.Master
 	u := &updater{spec: s, d: admin.Open(access), merge: merge{from: s.Reference(s.AppliedRevision, dir.Secrets), to: s.Reference(s.Revision, dir.Secrets)}}
 	defer u.d.Close()
 	if r.Processes, err = u.discover(ctx); err != nil {

@@ -1,6 +1,7 @@
 package bundle
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -50,10 +51,16 @@ type ApplicationManifest struct {
 	Rebuild string `json:"rebuild,omitempty"`
 	// Rotated means that a rotation in progress has replaced the bundle's passwords.
 	Rotated bool `json:"rotated,omitempty"`
+	// Sets has the names and layouts of all sets, unless there is just one, without shards.
+	Sets []Set `json:"sets,omitempty"`
 }
 
 func (s *Spec) applicationManifest() ApplicationManifest {
-	return ApplicationManifest{Format: format, ID: s.ID, Serial: s.Serial, Master: s.Master, Rebuild: s.Rebuild, Rotated: s.Rotation.Delivers(reference.ServerLocalProxy)}
+	version := format
+	if !s.IsPlain() {
+		version = setsFormat
+	}
+	return ApplicationManifest{Format: version, ID: s.ID, Serial: s.Serial, Master: s.Master, Rebuild: s.Rebuild, Rotated: s.Rotation.Delivers(reference.ServerLocalProxy)}
 }
 
 // ParseApplicationManifest parses and validates an ApplicationManifestFile.
@@ -64,7 +71,10 @@ func ParseApplicationManifest(text []byte) (m ApplicationManifest, err error) {
 	if err := checkFormat(m.Format); err != nil {
 		return m, err
 	}
-	return m, CheckProxyName(m.Master)
+	for _, set := range m.Sets {
+		err = cmp.Or(err, CheckProxyName(set.Name))
+	}
+	return m, cmp.Or(err, CheckProxyName(m.Master))
 }
 
 // Application is the content of the application bundle. It grants access to no data.
@@ -133,6 +143,11 @@ func (d *Directory) application(now time.Time) (*Application, error) {
 	}}
 	for _, name := range []reference.Secret{reference.ServerLocalProxy, reference.SentinelLocalProxy} {
 		a.Files[string(name)] = []byte(d.Secrets[name] + "\n")
+	}
+	for _, set := range s.Sets() {
+		if len(s.Others)+set.Shards > 0 {
+			a.Sets = append(a.Sets, Set{Name: set.Name, Layout: set.Layout})
+		}
 	}
 	a.Files[ApplicationManifestFile], err = json.MarshalIndent(a.ApplicationManifest, "", "  ")
 	return a, err

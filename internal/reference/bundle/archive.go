@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"math"
 	"slices"
 	"time"
 
@@ -20,14 +21,22 @@ type Manifest struct {
 	Host string `json:"host"` // the host that the bundle is for
 	// Seed is set in the bundles that a rebuild writes, which end with the data.
 	Seed *Seed `json:"seed,omitempty"`
+	// Seeded lists the sets of [Spec.Restored] whose data follows that.
+	Seeded []string `json:"seeded,omitempty"`
 }
 
 // Self returns the host that the bundle is for.
 func (m *Manifest) Self() Host { return m.Hosts[m.index(m.Host)] }
 
 // OwnPorts returns the ports on which the bundle's host listens.
-func (m *Manifest) OwnPorts() []int {
-	return slices.DeleteFunc(m.Ports.All(), func(port int) bool { return port == m.Ports.Server && m.Self().Witness })
+func (m *Manifest) OwnPorts() []int { return m.HostPorts(m.Self().Witness) }
+
+// OwnInstances returns the data servers of the bundle's host.
+func (m *Manifest) OwnInstances() []Instance {
+	if m.Self().Witness {
+		return nil
+	}
+	return m.Instances()
 }
 
 // ParseManifest parses and validates a ManifestFile.
@@ -47,13 +56,13 @@ func ParseManifest(text []byte) (m Manifest, err error) {
 // Bundle is the content of one host's archive.
 type Bundle struct {
 	Manifest
-	Files Archive // has exactly the names of hostFiles, but a witness has no ServerConf
+	Files Archive // has exactly the names of hostFiles and, except for a witness, the ServerConf of each instance
 	// Data is the unread rest of a bundle with a Seed; see [Bundle.WriteData].
-	Data io.Reader
+	Data *Data
 }
 
 func hostFiles() []string {
-	return []string{ManifestFile, ServerConf, SentinelConf, ProfileFile, CAFile, HostCertFile, string(reference.ServerAdmin), string(reference.SentinelAdmin), string(reference.Dashboard)}
+	return []string{ManifestFile, SentinelConf, ProfileFile, CAFile, HostCertFile, string(reference.ServerAdmin), string(reference.SentinelAdmin), string(reference.Dashboard)}
 }
 
 // Archive holds the files of a bundle of any kind, by name.
@@ -69,7 +78,7 @@ func Read(r io.Reader) (Archive, error) {
 }
 
 // ReadUpToData is like Read, and also returns [Bundle.Data], or nil.
-func ReadUpToData(r io.Reader) (a Archive, data io.Reader, err error) {
+func ReadUpToData(r io.Reader) (a Archive, data *Data, err error) {
 	a, known := Archive{}, slices.Concat(hostFiles(), applicationFiles(), backupFiles(), optionalBackupFiles())
 	limited := &io.LimitedReader{R: r, N: maxBundleBytes}
 	for archive := tar.NewReader(limited); ; {
@@ -81,10 +90,10 @@ func ReadUpToData(r io.Reader) (a Archive, data io.Reader, err error) {
 			return nil, nil, err
 		case h.Typeflag == tar.TypeDir:
 			continue
-		case h.Typeflag == tar.TypeReg && h.Name == dataFile:
-			limited.N = h.Size
-			return a, archive, nil
-		case h.Typeflag != tar.TypeReg || h.Size > maxBundleBytes || !slices.Contains(known, h.Name):
+		case h.Typeflag == tar.TypeReg && isInstanceFile(h.Name, dataFile):
+			limited.N = math.MaxInt64
+			return a, &Data{archive, h.Name}, nil
+		case h.Typeflag != tar.TypeReg || h.Size > maxBundleBytes || !slices.Contains(known, h.Name) && !isInstanceFile(h.Name, ServerConf):
 			return nil, nil, fmt.Errorf("unexpected entry %q", h.Name)
 		}
 		if a[h.Name], err = io.ReadAll(archive); err != nil {
@@ -95,18 +104,23 @@ func ReadUpToData(r io.Reader) (a Archive, data io.Reader, err error) {
 
 // Host returns the host's bundle that a holds.
 func (a Archive) Host() (b *Bundle, err error) {
-	common := slices.DeleteFunc(hostFiles(), func(name string) bool { return name == ServerConf })
-	if err := a.expect(common, ServerConf); err != nil {
+	names := hostFiles()
+	if err := a.expect(names, slices.Collect(maps.Keys(a))...); err != nil {
 		return nil, err
 	}
 	b = &Bundle{Files: a}
 	if b.Manifest, err = ParseManifest(a[ManifestFile]); err != nil {
 		return nil, fmt.Errorf("%s: %w", ManifestFile, err)
 	}
-	if b.Self().Witness {
-		return b, a.expect(common)
+	for _, i := range b.OwnInstances() {
+		names = append(names, i.File(ServerConf))
 	}
-	return b, a.expect(hostFiles())
+	return b, a.expect(names)
+}
+
+// isInstanceFile reports whether path is the result of [Instance.File] for name.
+func isInstanceFile(path, name string) bool {
+	return path == Instance{ID: InstanceID(ServerDir + "/" + path)}.File(name)
 }
 
 // expect returns an error unless a has the named files, and no others than the optional ones.
@@ -130,8 +144,8 @@ func (a Archive) tar(now time.Time) ([]byte, error) {
 	return out.Bytes(), err
 }
 
-// writeTar writes the files and then data, unless that is nil.
-func (a Archive) writeTar(out io.Writer, data *io.SectionReader, now time.Time) error {
+// writeTar writes the files and then the data.
+func (a Archive) writeTar(out io.Writer, data []dataEntry, now time.Time) error {
 	w := tar.NewWriter(out)
 	add := func(name string, size int64, content io.Reader) error {
 		err := w.WriteHeader(&tar.Header{Name: name, Mode: 0o600, Size: size, ModTime: now})
@@ -145,8 +159,8 @@ func (a Archive) writeTar(out io.Writer, data *io.SectionReader, now time.Time) 
 			return err
 		}
 	}
-	if data != nil {
-		if err := add(dataFile, data.Size(), data); err != nil {
+	for _, entry := range data {
+		if err := add(entry.name, entry.Size(), entry); err != nil {
 			return err
 		}
 	}

@@ -79,15 +79,18 @@ func (b *BackupSpec) Validate() error {
 }
 
 // backupBundleName leaves bundles/backup.tar to a host that is named "backup".
-func (s *Spec) backupBundleName() string {
+func (s *Spec) backupBundleName(set string) string {
+	if s.isFurther(set) {
+		return "bundles/backup_of_" + set + ".tar"
+	}
 	if s.index("backup") >= 0 || slices.Contains(s.Retired, "backup") {
 		return "bundles/backup_service.tar"
 	}
 	return "bundles/backup.tar"
 }
 
-// BackupBundlePath returns the path of the backup bundle.
-func (d *Directory) BackupBundlePath() string { return d.File(d.Spec.backupBundleName()) }
+// BackupBundlePath returns the path of a set's backup bundle.
+func (d *Directory) BackupBundlePath(set string) string { return d.File(d.Spec.backupBundleName(set)) }
 
 // HasBackupUser reports whether the running processes have the users that the backup host needs.
 func (s *Spec) HasBackupUser() bool {
@@ -102,11 +105,16 @@ func (d *Directory) SetBackup(b BackupSpec, files map[string][]byte) error {
 		return err
 	}
 	d.Spec.Backup = &b
+	return d.PrepareBackups(files)
+}
+
+// PrepareBackups is like SetBackup for the backups that the sets already have. They share the files and the key.
+func (d *Directory) PrepareBackups(files map[string][]byte) error {
 	for name, contents := range files {
 		d.stage(name, contents)
 	}
 	key, err := d.OptionalFile(IdentityFile)
-	if err != nil || !b.Encrypted {
+	if err != nil || !slices.ContainsFunc(d.Spec.Sets(), func(set Set) bool { return set.Backup != nil && set.Backup.Encrypted }) {
 		return err
 	}
 	if key == nil {
@@ -152,7 +160,8 @@ func (d *Directory) OptionalFile(name string) ([]byte, error) {
 // BackupManifest is the content of BackupManifestFile.
 type BackupManifest struct {
 	ApplicationManifest
-	Backup BackupSpec `json:"backup"`
+	Backup  BackupSpec `json:"backup"`
+	Further bool       `json:"further,omitempty"` // Master is not the first set
 }
 
 // ParseBackupManifest parses and validates a BackupManifestFile.
@@ -208,9 +217,8 @@ func (b *Backup) Access() (admin.Access, error) {
 	return b.Files.access(BackupCertFile, reference.BackupHostUser, reference.SentinelBackupHost, reference.ServerBackupHost)
 }
 
-// backupBundle renders the backup bundle, with a new certificate.
-func (d *Directory) backupBundle(now time.Time) (Archive, error) {
-	s := &d.Spec
+// backupBundle renders the backup bundle of the set in the view s, with a new certificate.
+func (d *Directory) backupBundle(s *Spec, now time.Time) (Archive, error) {
 	cert, key, err := d.issue(reference.BackupHostUser, nil, now)
 	if err != nil {
 		return nil, err
@@ -233,6 +241,6 @@ func (d *Directory) backupBundle(now time.Time) (Archive, error) {
 			return nil, fmt.Errorf("%s is missing; run vedette init --backup %s", d.File(name), s.Backup.Location)
 		}
 	}
-	a[BackupManifestFile], err = json.MarshalIndent(BackupManifest{s.applicationManifest(), *s.Backup}, "", "  ")
+	a[BackupManifestFile], err = json.MarshalIndent(BackupManifest{s.applicationManifest(), *s.Backup, s.further}, "", "  ")
 	return a, err
 }

@@ -131,7 +131,7 @@ func TestOnlyTheInitialBundleStartsAMaster(t *testing.T) {
 			t.Errorf("%s is not idempotent: %v, then %v", name, once, s.Hosts)
 		}
 		for _, h := range s.Hosts {
-			if text, _ := s.confs(h, nil); !strings.Contains(text, "\nreplicaof ") || strings.Contains(text, "\nreplicaof "+h.Name+" ") {
+			if text := string(s.confs(h, nil)[ServerConf]); !strings.Contains(text, "\nreplicaof ") || strings.Contains(text, "\nreplicaof "+h.Name+" ") {
 				t.Errorf("%s: %s is a master or its own replica", name, h.Name)
 			}
 		}
@@ -149,13 +149,13 @@ func FuzzRead(f *testing.F) {
 	f.Add(valid[:3000])
 	f.Add(readFile(f, d.ApplicationBundlePath()))
 	check(f, errors.Join(d.SetBackup(BackupSpec{Location: "/b", Encrypted: true}, nil), d.Save(time.Now(), false)))
-	f.Add(readFile(f, d.BackupBundlePath()))
+	f.Add(readFile(f, d.BackupBundlePath(d.Spec.Master)))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		a, err := Read(bytes.NewReader(data))
 		if err != nil {
 			return
 		}
-		if b, err := a.Host(); err == nil && (len(a) != len(hostFiles()) || b.Self().Name != b.Host) {
+		if b, err := a.Host(); err == nil && (len(a) != len(hostFiles())+len(b.OwnInstances()) || b.Self().Name != b.Host) {
 			t.Errorf("accepted as the bundle of %s", b.Host)
 		}
 		if app, err := a.Application(); err == nil && (len(a) != len(applicationFiles()) || strings.Contains(app.Master, "/")) {

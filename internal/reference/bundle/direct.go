@@ -1,6 +1,7 @@
 package bundle
 
 import (
+	"cmp"
 	"crypto/tls"
 	_ "embed"
 	"fmt"
@@ -67,8 +68,23 @@ func (s *Spec) readme() []byte {
 	for _, addr := range s.Addrs(s.Ports.Proxy) {
 		proxies = append(proxies, "rediss://:PASSWORD@"+addr)
 	}
+	if s.Layout.Shards > 0 {
+		proxies = []string{"(closed, because this set is sharded; see below)"}
+	}
 	return []byte(strings.NewReplacer(
 		"{master}", s.Master, "{port}", fmt.Sprint(ProxyPort), "{socket}", ProxySocket(s.Master), "{bundle}", s.applicationBundleName(),
 		"{proxies}", strings.Join(proxies, "\n    "), "{sentinels}", strings.Join(s.Addrs(s.Ports.Sentinel), ","), "{store-password}", storePassword,
-	).Replace(readmeTemplate))
+	).Replace(readmeTemplate) + s.readmeOfSets())
+}
+
+func (s *Spec) readmeOfSets() string {
+	if s.IsPlain() {
+		return ""
+	}
+	text := "\n## Sets\n\n| Name | Client | Local proxy | Password | Data servers, with mutual TLS |\n| --- | --- | --- | --- | --- |\n"
+	for _, set := range s.Sets() {
+		text += fmt.Sprintf("| %s | %s | 127.0.0.1:%d | `%s` | %s |\n", set.Name, map[bool]string{true: "Cluster", false: "Any"}[set.Shards > 0], cmp.Or(set.Port, ProxyPort),
+			strings.TrimPrefix(string(s.PasswordOf(set.Name)), ApplicationDir+"/"), strings.Join(s.AddrsOf(s.Only(set).Instances()[0]), ", "))
+	}
+	return text
 }

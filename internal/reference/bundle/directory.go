@@ -86,7 +86,11 @@ func Open(path string) (*Directory, error) {
 	if d.Spec.Revision > reference.Revision() {
 		return nil, fmt.Errorf("a newer version of Vedette has written %s; use that version", path)
 	}
-	for _, name := range d.Spec.Reference(d.Spec.Revision, nil).SecretNames() {
+	names := d.Spec.Reference(d.Spec.Revision, nil).SecretNames()
+	for _, set := range d.Spec.Others {
+		names = append(names, d.Spec.PasswordOf(set.Name))
+	}
+	for _, name := range names {
 		if d.Secrets[name], err = passwords.ReadFile(d.File(string(name))); err != nil {
 			return nil, err
 		}
@@ -117,12 +121,11 @@ func (d *Directory) ExtendCA(now time.Time) (bool, error) {
 
 // Bundle renders the bundle of h, with a new certificate.
 func (d *Directory) Bundle(h Host, now time.Time) (*Bundle, error) {
-	server, sentinel := d.Spec.confs(h, d.Secrets)
-	return d.bundle(Manifest{Spec: d.Spec, Host: h.Name}, server, sentinel, now)
+	return d.bundle(Manifest{Spec: d.Spec, Host: h.Name}, d.Spec.confs(h, d.Secrets), now)
 }
 
 // bundle renders the bundle of m.Host with the given configuration files.
-func (d *Directory) bundle(m Manifest, server, sentinel string, now time.Time) (*Bundle, error) {
+func (d *Directory) bundle(m Manifest, confs Archive, now time.Time) (*Bundle, error) {
 	m.Spec = m.stamped()
 	s, h := &m.Spec, m.Self()
 	cert, key, err := d.issue(h.Name, slices.Concat([]string{h.Name, "localhost", "127.0.0.1", "::1"}, s.Names), now)
@@ -130,13 +133,10 @@ func (d *Directory) bundle(m Manifest, server, sentinel string, now time.Time) (
 		return nil, err
 	}
 	b := &Bundle{Manifest: m, Files: map[string][]byte{
-		ServerConf: []byte(server), SentinelConf: []byte(sentinel),
 		ProfileFile: s.profileText(h.Name, "admin", reference.SentinelAdmin, reference.ServerAdmin, HostCertFile, HostCertFile),
 		CAFile:      d.trustedPEM(), HostCertFile: slices.Concat(cert, key),
 	}}
-	if h.Witness {
-		delete(b.Files, ServerConf)
-	}
+	maps.Copy(b.Files, confs)
 	for _, name := range []reference.Secret{reference.ServerAdmin, reference.SentinelAdmin, reference.Dashboard} {
 		b.Files[string(name)] = []byte(d.Secrets[name] + "\n")
 	}
@@ -148,6 +148,9 @@ func (d *Directory) bundle(m Manifest, server, sentinel string, now time.Time) (
 // Client certificates are issued for a new directory, or with renewClients. A new directory appears
 // atomically. In an existing one, saving again completes an interrupted save.
 func (d *Directory) Save(now time.Time, renewClients bool) error {
+	if err := d.addSetPasswords(); err != nil {
+		return err
+	}
 	d.Spec.Serial++
 	files, err := d.render(now, renewClients || d.caKey != nil)
 	if err != nil {
@@ -198,8 +201,12 @@ func (d *Directory) hasSecrets(a Archive) bool {
 	if err != nil { // a client's bundle has only the files
 		return true
 	}
-	server, sentinel := d.Spec.confs(b.Self(), d.Secrets)
-	return string(a[SentinelConf]) == sentinel && (b.Self().Witness || string(a[ServerConf]) == server)
+	for name, text := range d.Spec.confs(b.Self(), d.Secrets) {
+		if !bytes.Equal(a[name], text) {
+			return false
+		}
+	}
+	return true
 }
 
 // Access returns the administrator's access to the deployment, with a new certificate.
@@ -270,10 +277,13 @@ func (d *Directory) renderBundles(files map[string][]byte, now time.Time) error 
 			return err
 		}
 	}
-	if s.Backup != nil {
-		b, err := d.backupBundle(now)
+	for _, set := range s.Sets() {
+		if set.Backup == nil {
+			continue
+		}
+		b, err := d.backupBundle(s.Only(set), now)
 		if err == nil {
-			files[s.backupBundleName()], err = b.tar(now)
+			files[s.backupBundleName(set.Name)], err = b.tar(now)
 		}
 		if err != nil {
 			return err

@@ -14,7 +14,9 @@ import (
 
 	"github.com/vedette-ha/vedette/internal/acl/passwords"
 	"github.com/vedette-ha/vedette/internal/admin"
+	"github.com/vedette-ha/vedette/internal/admin/shards"
 	"github.com/vedette-ha/vedette/internal/client"
+	"github.com/vedette-ha/vedette/internal/discovery"
 	"github.com/vedette-ha/vedette/internal/info"
 	"github.com/vedette-ha/vedette/internal/reference"
 	"github.com/vedette-ha/vedette/internal/reference/ca"
@@ -34,9 +36,40 @@ func (b *Bundle) Access() (admin.Access, error) {
 		return admin.Access{}, err
 	}
 	secrets := b.secrets()
-	return admin.Access{Sentinels: b.Addrs(b.Ports.Sentinel), Master: b.Master, Timeout: requestTimeout,
+	return admin.Access{Sentinels: b.Addrs(b.Ports.Sentinel), Master: b.selected(), Timeout: requestTimeout,
 		Sentinel: client.Options{TLS: secure, Username: "admin", Password: secrets[reference.SentinelAdmin]},
 		Node:     client.Options{TLS: secure, Username: "admin", Password: secrets[reference.ServerAdmin]}}, nil
+}
+
+// selected returns the [admin.Access.Master] that covers all sets.
+func (s *Spec) selected() string {
+	if len(s.Others)+len(s.Leaving) > 0 {
+		return ""
+	}
+	return s.Master
+}
+
+// MasterIn returns the replica set of i in p, or nil. Until the sentinels supervise a new cluster, they list
+// its first shard under the cluster's name.
+func (i Instance) MasterIn(p *admin.Snapshot) *admin.Master {
+	if m := p.Master(i.Monitored()); m != nil || i.Shard != 1 {
+		return m
+	}
+	return p.Master(i.Set)
+}
+
+// find asks the sentinels for a replica set or, if name is that of a cluster, for its first shard.
+func find(ctx context.Context, d *admin.Deployment, name string) discovery.Result {
+	found := d.Find(ctx, name)
+	for _, err := range found.Errors {
+		if errors.Is(err, discovery.ErrUnknownMaster) {
+			if shard := d.Find(ctx, Instance{Set: name, Shard: 1}.Monitored()); len(shard.Members) > 0 {
+				return shard
+			}
+			break
+		}
+	}
+	return found
 }
 
 // clientTLS returns a configuration that presents a bundle's certificate, which must be valid now and, if
@@ -65,7 +98,7 @@ func (b *Bundle) secrets() reference.Secrets {
 	for _, name := range []reference.Secret{reference.ServerAdmin, reference.SentinelAdmin} {
 		s[name] = passwords.Normalize(string(b.Files[string(name)]))
 	}
-	for line := range strings.Lines(string(b.Files[ServerConf]) + "\n" + string(b.Files[SentinelConf])) {
+	for line := range strings.Lines(string(b.Files[b.Instances()[0].File(ServerConf)]) + "\n" + string(b.Files[SentinelConf])) {
 		words, _ := conf.SplitArgs(line)
 		for prefix, name := range map[string]reference.Secret{"masterauth ": reference.ServerReplication, "sentinel auth-pass ": reference.ServerSentinel, "sentinel sentinel-pass ": reference.SentinelPeer} {
 			if strings.HasPrefix(line, prefix) && len(words) > 1 {
@@ -103,10 +136,10 @@ type Running struct {
 	Seen bool
 }
 
-// Locate finds the master. The error is a StaleError, wraps ErrUnreachable if nothing is listening, or
+// Locate finds the first set's master. The error is a StaleError, wraps ErrUnreachable if nothing is listening, or
 // describes a process that cannot be used.
 func (b *Bundle) Locate(ctx context.Context, d *admin.Deployment) (r Running, err error) {
-	found := d.Find(ctx, b.Master)
+	found := find(ctx, d, b.Master)
 	for _, m := range found.Members {
 		r.Seen = r.Seen || m.Field("runid") != "" || m.Master.Epoch > 0 || info.Int(m.Field("num-slaves"), 0) > 0
 	}
@@ -131,7 +164,7 @@ func (b *Bundle) Locate(ctx context.Context, d *admin.Deployment) (r Running, er
 // AskForMaster returns the master's address and run ID. The error is a sentinel's refusal, or wraps
 // ErrUnreachable.
 func AskForMaster(ctx context.Context, d *admin.Deployment) (addr, runID string, err error) {
-	found := d.Find(ctx, d.Access().Master)
+	found := find(ctx, d, d.Access().Master)
 	if m := found.Members.Newest(); m != nil {
 		return m.Master.Addr, m.Field("runid"), nil
 	}
@@ -214,13 +247,18 @@ func LoadedSerial(ctx context.Context, addr string, o client.Options) (serial in
 // while all other processes are up. It reports whether there was anything to forget.
 func (s *Spec) ForgetRetired(ctx context.Context, d *admin.Deployment) (bool, error) {
 	p := d.Inspect(ctx)
-	m := p.Master(s.Master)
-	if m == nil {
+	if s.Instances()[0].MasterIn(p) == nil {
 		return false, ErrUnreachable
 	}
-	up := map[string]bool{m.Addr: m.Answered}
-	for i := range m.Replicas {
-		up[m.Replicas[i].Addr] = m.Replicas[i].Answered
+	up, isMaster := map[string]bool{}, map[string]bool{}
+	var masters []*admin.Master
+	for _, instance := range s.Instances() {
+		if m := instance.MasterIn(p); m != nil {
+			masters, up[m.Addr], isMaster[m.Addr] = append(masters, m), m.Answered, true
+			for i := range m.Replicas {
+				up[m.Replicas[i].Addr] = m.Replicas[i].Answered
+			}
+		}
 	}
 	for i := range p.Sentinels {
 		up[p.Sentinels[i].Addr] = p.Sentinels[i].Answered
@@ -229,13 +267,22 @@ func (s *Spec) ForgetRetired(ctx context.Context, d *admin.Deployment) (bool, er
 	for addr, isUp := range up {
 		switch host, _, _ := net.SplitHostPort(addr); {
 		case slices.Contains(s.Retired, host) && isUp:
-			return false, fmt.Errorf("%s is still running; on that host, run: systemctl disable --now vedette-sentinel vedette-server", host)
-		case slices.Contains(s.Retired, host) && addr == m.Addr:
+			return false, fmt.Errorf("%s is still running; on that host, run: systemctl disable --now %s", host, s.Units())
+		case slices.Contains(s.Retired, host) && isMaster[addr]:
 			return false, fmt.Errorf("%s is still the master; wait for the failover (see vedette why)", host)
 		case slices.Contains(s.Retired, host):
 			retired = append(retired, addr)
 		case !isUp:
 			down = append(down, addr)
+		}
+	}
+	// The sentinels may drop a cluster node by themselves, so the other nodes are asked in any case.
+	for _, m := range masters {
+		if m.Name == (Instance{Set: m.Cluster, Shard: 1}).Monitored() && len(down) == 0 {
+			err := (&shards.Admin{Options: d.Access().Node}).ForgetDead(ctx, m.Addr, func(host string, _ int) bool { return slices.Contains(s.Retired, host) })
+			if err != nil {
+				return false, err
+			}
 		}
 	}
 	if len(retired) == 0 {
@@ -244,5 +291,19 @@ func (s *Spec) ForgetRetired(ctx context.Context, d *admin.Deployment) (bool, er
 	if len(down) > 0 {
 		return false, fmt.Errorf("the sentinels would also forget %s, which is not responding; start it first", slices.Min(down))
 	}
-	return true, d.Propose(ctx, m.Source, "SENTINEL", "RESET", s.Master)
+	for _, m := range masters {
+		if err := d.Propose(ctx, m.Source, "SENTINEL", "RESET", m.Name); err != nil {
+			return true, err
+		}
+	}
+	return true, nil
+}
+
+// Units returns the names of a data host's units, for a message.
+func (s *Spec) Units() string {
+	units := "vedette-sentinel"
+	for _, i := range s.Instances() {
+		units += strings.TrimSuffix(" vedette-server-"+i.ID, "-")
+	}
+	return units
 }

@@ -34,9 +34,10 @@ type Rebuild struct {
 }
 
 // PlanRebuild changes d, but none of its files, to a deployment of hosts with the users and settings in
-// stored, which may be nil. Without hosts, the addresses stay.
-func (d *Directory) PlanRebuild(hosts []Host, stored *desired.Export, now time.Time) (*Rebuild, error) {
-	s, oldCount, hadTwoDataHosts := &d.Spec, len(d.Spec.Hosts), len(d.Spec.DataHosts()) == 2
+// stored. It has an entry, which may be nil, for each set that gets data. Without hosts, the addresses stay.
+func (d *Directory) PlanRebuild(hosts []Host, stored map[string]*desired.Export, now time.Time) (*Rebuild, error) {
+	s, old := &d.Spec, d.Spec
+	s.Leaving, s.Restored = nil, map[string]*Seed{}
 	s.adoptCurrentRevision()
 	s.AppliedRevision, s.Rebuild = s.Revision, randomHex(8)
 	// The directory may be an old copy, whose serial number the application hosts have long passed.
@@ -54,34 +55,74 @@ func (d *Directory) PlanRebuild(hosts []Host, stored *desired.Export, now time.T
 	if _, err := d.addSecrets(); err != nil {
 		return nil, err
 	}
-	p := planRebuild(s, d.Secrets, reference.NewSecrets(), stored)
-	if stored != nil && stored.Quorum > 0 && stored.Quorum <= oldCount && len(s.Hosts) == oldCount {
-		p.config.Quorum = stored.Quorum
-	}
-	if hadTwoDataHosts && len(s.DataHosts()) > 2 {
-		s.SentinelSettings, p.config.ExtraSentinelLines = s.withoutWitnessDefault(s.SentinelSettings), s.withoutWitnessDefault(p.config.ExtraSentinelLines)
-	}
-	if len(s.DataHosts()) > 2 && p.config.Preference() == "consistency" {
-		p.warnf("With no-loss-prefer consistency, writes may have only one copy. To require two: SENTINEL SET %s no-loss-prefer safety", s.Master)
-	}
-	d.Secrets = p.config.Secrets
-	r, m := &Rebuild{Warnings: p.warnings, d: d}, Manifest{Spec: *s}
+	r := &Rebuild{d: d}
+	configs, seed := r.planSets(&old, stored)
+	m := Manifest{Spec: *s}
 	m.Hosts = nil
 	for _, h := range s.Hosts {
 		m.Hosts = append(m.Hosts, Host{Name: h.Name, Zone: h.Zone, Witness: h.Witness})
 	}
 	for _, h := range m.Hosts {
-		if m.Host, m.Seed = h.Name, &p.seed; h.Witness {
+		if m.Host, m.Seed, m.Seeded = h.Name, seed, nil; h.Witness {
 			m.Seed = nil
 		}
-		server, sentinel := m.confsOf(h, p.config)
-		b, err := d.bundle(m, server, sentinel, now)
+		for _, i := range m.OwnInstances() {
+			if s.Restored[i.Set] != nil && (i.Shard == 0 || i.Shard == 1 && s.InitialMaster(i) == h.Name) {
+				m.Seeded = append(m.Seeded, i.Set)
+			}
+		}
+		b, err := d.bundle(m, m.confsOf(h, configs), now)
 		if err != nil {
 			return nil, err
 		}
 		r.Bundles = append(r.Bundles, b)
 	}
 	return r, nil
+}
+
+// planSets returns the configuration of each set, and [Manifest.Seed].
+func (r *Rebuild) planSets(old *Spec, stored map[string]*desired.Export) (configs map[string]*reference.Deployment, first *Seed) {
+	s, fresh := &r.d.Spec, reference.NewSecrets()
+	plan := func(set Set) *rebuildPlan {
+		p := planRebuild(s.Only(set), r.d.Secrets, fresh, stored[set.Name])
+		r.d.Secrets = p.config.Secrets
+		return p
+	}
+	configs = map[string]*reference.Deployment{}
+	for _, set := range s.Sets() { // the sets share secrets, and each may replace some
+		warnings := plan(set).warnings
+		if _, restored := stored[set.Name]; !restored {
+			warnings = []string{"It has no backup, so it starts empty, with the passwords of the deployment directory."}
+		}
+		for _, text := range warnings {
+			r.Warnings = append(r.Warnings, map[bool]string{true: set.Name + ": "}[len(s.Others) > 0]+text)
+		}
+	}
+	for n, set := range s.Sets() {
+		p, view := plan(set), s.Only(set)
+		e, restored := stored[set.Name]
+		if e != nil && e.Quorum > 0 && e.Quorum <= len(old.Hosts) && len(s.Hosts) == len(old.Hosts) {
+			p.config.Quorum = e.Quorum
+		}
+		if len(old.DataHosts()) == 2 && len(s.DataHosts()) > 2 {
+			set.SentinelSettings, p.config.ExtraSentinelLines = view.withoutWitnessDefault(set.SentinelSettings), view.withoutWitnessDefault(p.config.ExtraSentinelLines)
+		}
+		if len(s.DataHosts()) > 2 && p.config.Preference() == "consistency" {
+			r.Warnings = append(r.Warnings, "With no-loss-prefer consistency, writes may have only one copy. To require two: SENTINEL SET "+set.Name+" no-loss-prefer safety")
+		}
+		if restored && set.Shards > 0 { // its first shard starts with all keys
+			set.FirstHost, p.seed.Maxmemory = 0, p.config.ExtraServerSetting("maxmemory")
+			p.config.ExtraServerLines = append(slices.Clone(p.config.ExtraServerLines), "maxmemory 0")
+		}
+		if restored && n == 0 && set.Shards == 0 {
+			first = &p.seed
+		} else if restored {
+			s.Restored[set.Name], set.SentinelSettings = &p.seed, p.config.ExtraSentinelLines
+		}
+		configs[set.Name] = p.config
+		s.Put(set)
+	}
+	return configs, first
 }
 
 // PackData returns a temporary file in dir with an RDB file in the form that [Rebuild.Save] takes. replID
@@ -107,14 +148,10 @@ func PackData(dir, rdbPath, replID string) (*os.File, error) {
 	return out, nil
 }
 
-// Save writes the directory. If it is interrupted, some hosts have no bundle, none has an outdated one,
+// Save writes the directory, with the data of each set. If it is interrupted, some hosts have no bundle, none has an outdated one,
 // and the rebuild can be planned again.
-func (r *Rebuild) Save(data *os.File, now time.Time) error {
+func (r *Rebuild) Save(data map[string]*os.File, now time.Time) error {
 	d, s := r.d, &r.d.Spec
-	stat, err := data.Stat()
-	if err != nil {
-		return err
-	}
 	files, err := d.render(now, false)
 	if err != nil {
 		return err
@@ -138,9 +175,16 @@ func (r *Rebuild) Save(data *os.File, now time.Time) error {
 		path := d.BundlePath(b.Host)
 		err := atomicfile.Write(path, atomicfile.Options{Perm: 0o600, Temp: path + ".unfinished"}, func(f *os.File) error {
 			w := bufio.NewWriterSize(f, 256<<10)
-			var seed *io.SectionReader
-			if b.Seed != nil {
-				seed = io.NewSectionReader(data, 0, stat.Size())
+			var seed []dataEntry
+			for _, i := range b.OwnInstances() {
+				if b.SeedOf(i) == nil {
+					continue
+				}
+				stat, err := data[i.Set].Stat()
+				if err != nil {
+					return err
+				}
+				seed = append(seed, dataEntry{i.File(dataFile), io.NewSectionReader(data[i.Set], 0, stat.Size())})
 			}
 			return errors.Join(b.Files.writeTar(w, seed, now), w.Flush())
 		})
@@ -175,8 +219,12 @@ func (d *Directory) Responding(ctx context.Context, others []string) []string {
 	var mu sync.Mutex // guards found
 	var wg sync.WaitGroup
 	found := map[string]bool{}
+	ports := []int{s.Ports.Sentinel}
+	for _, i := range s.Instances() {
+		ports = append(ports, i.Port)
+	}
 	for _, host := range slices.Concat(s.HostNames(), s.Retired, others) {
-		for _, port := range []int{s.Ports.Server, s.Ports.Sentinel} {
+		for _, port := range ports {
 			wg.Go(func() {
 				// A frozen process may resume, but the address of a retired host may have any use by now.
 				if ours, silent := d.probe(ctx, Addr(host, port)); ours || silent && !slices.Contains(s.Retired, host) {

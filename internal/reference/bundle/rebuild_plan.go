@@ -129,7 +129,9 @@ func (p *rebuildPlan) referenceUser(kind string, own reference.User, stored map[
 
 func (p *rebuildPlan) addServerSettings() {
 	e, lines := p.stored, slices.Clone(p.config.ExtraServerLines)
-	isLogin := func(name string) bool { return name == "masteruser" || name == "masterauth" }
+	isLogin := func(name string) bool {
+		return name == "masteruser" || name == "masterauth" || name == "cluster-secret"
+	}
 	for _, name := range slices.Sorted(maps.Keys(e.Settings)) {
 		if isLogin(name) || !desired.Manageable(name) {
 			continue

@@ -70,12 +70,12 @@ func TestDataOfRebuild(t *testing.T) {
 	check(t, w.End())
 	check(t, packData(&packed, io.NewSectionReader(bytes.NewReader(file.Bytes()), 0, int64(file.Len())), id))
 	for n := range packed.Len() {
-		if err := (&Bundle{Data: bytes.NewReader(packed.Bytes()[:n])}).WriteData(io.Discard); err == nil {
+		if err := withData(t, packed.Bytes()[:n]).WriteData(Instance{}, io.Discard); err == nil {
 			t.Fatalf("accepted %d of %d bytes", n, packed.Len())
 		}
 	}
 	file.Reset()
-	check(t, (&Bundle{Data: &packed}).WriteData(&file))
+	check(t, withData(t, packed.Bytes()).WriteData(Instance{}, &file))
 	got := map[string]string{}
 	for r := rdb.NewReader(&file, rdb.ReaderOptions{}); ; {
 		event, err := r.Next()
@@ -126,7 +126,7 @@ func TestRebuildOfWitnessLayout(t *testing.T) {
 			d := saved(t, time.Now())
 			d.Spec.Hosts = hosts(true)
 			d.Spec.SentinelSettings = d.Spec.WithWitnessDefault()
-			r, err := d.PlanRebuild(hosts(witness), stored, time.Now())
+			r, err := d.PlanRebuild(hosts(witness), map[string]*desired.Export{d.Spec.Master: stored}, time.Now())
 			check(t, err)
 			line := reference.ConsistencyLine(d.Spec.Master)
 			inBundle, inSpec := bytes.Contains(r.Bundles[0].Files[SentinelConf], []byte(line)), slices.Contains(d.Spec.SentinelSettings, line)
@@ -135,4 +135,12 @@ func TestRebuildOfWitnessLayout(t *testing.T) {
 			}
 		}
 	}
+}
+
+func withData(t *testing.T, packed []byte) *Bundle {
+	var archive bytes.Buffer
+	check(t, Archive{}.writeTar(&archive, []dataEntry{{dataFile, io.NewSectionReader(bytes.NewReader(packed), 0, int64(len(packed)))}}, time.Now()))
+	_, data, err := ReadUpToData(&archive)
+	check(t, err)
+	return &Bundle{Data: data}
 }

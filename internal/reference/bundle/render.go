@@ -72,17 +72,30 @@ func (s *Spec) initialMaster(h Host) string {
 const confHeader = "# Written by vedette init. The process rewrites this file, and vedette install never replaces it.\n"
 
 // confs returns the configuration files of h.
-func (s *Spec) confs(h Host, secrets reference.Secrets) (server, sentinel string) {
-	return s.confsOf(h, s.Reference(s.Revision, secrets))
+func (s *Spec) confs(h Host, secrets reference.Secrets) Archive {
+	configs := map[string]*reference.Deployment{}
+	for _, set := range s.Sets() {
+		configs[set.Name] = s.Only(set).Reference(s.Revision, secrets)
+	}
+	return s.confsOf(h, configs)
 }
 
-// confsOf returns the configuration files that d gives h.
-func (s *Spec) confsOf(h Host, d *reference.Deployment) (server, sentinel string) {
-	master := reference.Addr{Host: s.initialMaster(h), Port: s.Ports.Server}
-	p := reference.Process{Addr: reference.Addr{Host: h.Name, Port: s.Ports.Server}, Zone: h.Zone, Dir: ServerDir, ConfigDir: ConfigDir, Witness: h.Witness}
-	server = d.ServerConf(p, master)
-	p.Port, p.Dir, p.ProxyPort, p.DashboardPort = s.Ports.Sentinel, SentinelDir, s.Ports.Proxy, s.Ports.Dashboard
-	return confHeader + server, confHeader + d.SentinelConf(p, master)
+// confsOf returns the configuration files that the sets in configs give h. The sentinel's has only the first set;
+// vedette apply adds the others to the Raft log.
+func (s *Spec) confsOf(h Host, configs map[string]*reference.Deployment) Archive {
+	files := Archive{}
+	p := reference.Process{Addr: reference.Addr{Host: h.Name}, Zone: h.Zone, ConfigDir: ConfigDir, Witness: h.Witness, ProxyPort: s.Ports.Proxy, DashboardPort: s.Ports.Dashboard}
+	for n, i := range s.Instances() {
+		master := reference.Addr{Host: s.InitialMaster(i), Port: i.Port}
+		if n == 0 {
+			master.Host, p.Port, p.Dir = s.initialMaster(h), s.Ports.Sentinel, SentinelDir
+			files[SentinelConf] = []byte(confHeader + configs[i.Set].SentinelConf(p, master))
+		}
+		if p.Port, p.Dir = i.Port, i.Dir(); !h.Witness {
+			files[i.File(ServerConf)] = []byte(confHeader + configs[i.Set].ServerConf(p, master))
+		}
+	}
+	return files
 }
 
 // profileText returns a connection profile for one user on both sentinels and data servers. The paths
@@ -93,6 +106,9 @@ func (s *Spec) profileText(local, user string, sentinelPassword, serverPassword 
 		Sentinels: s.Addrs(s.Ports.Sentinel), Servers: slices.Concat(s.ServerAddrs(), s.Addrs(s.Ports.Proxy)), Local: local,
 		Values: map[string]string{"master": s.Master, "user": user, "data-user": user,
 			"password-file": relative(sentinelPassword), "data-password-file": relative(serverPassword), "cacert": CAFile, "cert": cert, "key": key},
+	}
+	if user == "admin" && len(s.Others) > 0 { // so that status shows all sets, and a change must name one
+		delete(p.Values, "master")
 	}
 	return []byte("# Connection profile for the vedette tools.\n" + p.Text())
 }

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"encoding/pem"
 	"fmt"
+	"maps"
 	"os"
 	"slices"
 	"time"
@@ -65,6 +66,8 @@ type Rotation struct {
 	Early bool `json:"early,omitempty"`
 	// Unmanaged lists the users and settings that the sentinels manage only for this rotation.
 	Unmanaged []desired.Item `json:"unmanaged,omitempty"`
+	// UnmanagedIn has the same for the further sets.
+	UnmanagedIn map[string][]desired.Item `json:"unmanaged_in,omitempty"`
 }
 
 const (
@@ -169,7 +172,7 @@ func (d *Directory) ClientCertificates() (expire time.Time, reissued bool) {
 }
 
 // BeginRotation generates the new values, and records the rotation at [StepAdd].
-func (d *Directory) BeginRotation(kind RotationKind, unmanaged []desired.Item, now time.Time) error {
+func (d *Directory) BeginRotation(kind RotationKind, unmanaged map[string][]desired.Item, now time.Time) error {
 	s, files, fresh := &d.Spec, map[string][]byte{}, reference.NewSecrets()
 	// No earlier copy of the directory reaches this number, so hosts refuse its bundles.
 	s.Serial = max(s.Serial+1, int(now.Unix()/60))
@@ -188,7 +191,8 @@ func (d *Directory) BeginRotation(kind RotationKind, unmanaged []desired.Item, n
 		return err
 	}
 	s.MarkRunning()
-	s.Rotation = &Rotation{Kind: kind, Step: StepAdd, Serial: s.Serial + 1, Unmanaged: unmanaged}
+	s.Rotation = &Rotation{Kind: kind, Step: StepAdd, Serial: s.Serial + 1, Unmanaged: unmanaged[s.Master], UnmanagedIn: maps.Clone(unmanaged)}
+	delete(s.Rotation.UnmanagedIn, s.Master)
 	if err := d.loadCA(); err != nil {
 		return err
 	}
@@ -200,7 +204,7 @@ func (d *Directory) BeginRotation(kind RotationKind, unmanaged []desired.Item, n
 func (d *Directory) specText() ([]byte, error) {
 	s := d.Spec.stamped()
 	if s.Rotation != nil {
-		s.Format = witnessFormat
+		s.Format = max(s.Format, witnessFormat)
 	}
 	return json.MarshalIndent(s, "", "  ")
 }

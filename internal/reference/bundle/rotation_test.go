@@ -34,7 +34,7 @@ func parties(t *testing.T, d *Directory) (all []party) {
 		all = append(all, party{name, pair.Leaf, x509.NewCertPool()})
 		all[len(all)-1].roots.AppendCertsFromPEM(caPEM)
 	}
-	for path, cert := range map[string]string{d.BundlePath("10.0.0.2"): HostCertFile, d.ApplicationBundlePath(): ProxyCertFile, d.BackupBundlePath(): BackupCertFile} {
+	for path, cert := range map[string]string{d.BundlePath("10.0.0.2"): HostCertFile, d.ApplicationBundlePath(): ProxyCertFile, d.BackupBundlePath(d.Spec.Master): BackupCertFile} {
 		a := readArchive(t, path)
 		if add(path, a[CAFile], a[cert], a[cert]); ca.BundleSerial(all[len(all)-1].cert) != d.Spec.Serial {
 			t.Errorf("the certificate in %s lacks the serial number %d", path, d.Spec.Serial)

@@ -1,6 +1,7 @@
 package bundle
 
 import (
+	"archive/tar"
 	"bufio"
 	"bytes"
 	"encoding/binary"
@@ -9,6 +10,7 @@ import (
 	"io"
 	"math"
 	"path/filepath"
+	"slices"
 
 	"github.com/klauspost/compress/zstd"
 
@@ -20,8 +22,31 @@ import (
 // This file holds the data in the bundles of a rebuild. Every host starts with it, so no server is ever
 // empty, whichever starts first or is promoted.
 
-// dataFile is the last entry of such a bundle.
+// dataFile names the last entries of such a bundle, which are in the order of its instances.
 const dataFile = "dump.rdb.zst"
+
+type dataEntry struct {
+	name string
+	*io.SectionReader
+}
+
+// Data is an archive that has been read up to the header of such an entry.
+type Data struct {
+	archive *tar.Reader
+	name    string
+}
+
+// SeedOf returns what an instance starts with, or nil if the bundle has no data for it. A sharded set starts on
+// the master of its first shard, because a cluster node must be empty to join.
+func (m *Manifest) SeedOf(i Instance) *Seed {
+	if i.ID == "" {
+		return m.Seed
+	}
+	if i.Shard > 1 || !slices.Contains(m.Seeded, i.Set) {
+		return nil
+	}
+	return m.Restored[i.Set]
+}
 
 // Seed is what a rebuilt host starts with, besides its configuration.
 type Seed struct {
@@ -29,6 +54,8 @@ type Seed struct {
 	// The users and settings that the sentinels are to manage and to ignore. The configuration has their values.
 	Managed []desired.Item `json:"managed,omitempty"`
 	Ignored []desired.Item `json:"ignored,omitempty"`
+	// Maxmemory is the limit of a sharded set's servers, which takes effect once the slots are distributed.
+	Maxmemory string `json:"maxmemory,omitempty"`
 }
 
 // validate accepts nil.
@@ -90,9 +117,17 @@ func (c *crcWriter) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// WriteData writes the RDB file of a bundle with a Seed to w, and verifies it. It can be called once.
-func (b *Bundle) WriteData(w io.Writer) error {
-	z, err := zstd.NewReader(b.Data, zstd.WithDecoderMaxWindow(64<<20))
+// WriteData writes the RDB file of an instance with a seed to w, and verifies it. It can be called once for
+// each, in their order.
+func (b *Bundle) WriteData(i Instance, w io.Writer) error {
+	for b.Data.name != i.File(dataFile) {
+		h, err := b.Data.archive.Next()
+		if err != nil {
+			return fmt.Errorf("the bundle lacks the data of %s: %w", i.Set, err)
+		}
+		b.Data.name = h.Name
+	}
+	z, err := zstd.NewReader(b.Data.archive, zstd.WithDecoderMaxWindow(64<<20))
 	if err != nil {
 		return err
 	}

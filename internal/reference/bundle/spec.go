@@ -26,6 +26,7 @@ import (
 const (
 	format        = 1
 	witnessFormat = 2
+	setsFormat    = 3 // several sets, shards or a cache
 )
 
 const day = 24 * time.Hour
@@ -67,6 +68,16 @@ type Spec struct {
 	Backup  *BackupSpec `json:"backup,omitempty"`
 
 	Rotation *Rotation `json:"rotation,omitempty"` // the one in progress
+
+	// Master, the settings, Backup and Layout describe the first set.
+	Layout Layout `json:"layout,omitzero"`
+	Others []Set  `json:"other_sets,omitempty"`
+	// Leaving lists the data servers that vedette install removes from a host. It never removes any other.
+	Leaving []Instance `json:"leaving,omitempty"`
+	// Restored has the sets whose rebuild vedette apply has yet to complete.
+	Restored map[string]*Seed `json:"restored,omitempty"`
+
+	further bool // in a view from Only: Master is not the first set
 }
 
 // DefaultSpec returns a deployment without hosts.
@@ -74,7 +85,7 @@ func DefaultSpec() Spec {
 	return Spec{Format: format, Master: "mymaster", ValidForDays: 730, Ports: Ports{Server: 6379, Sentinel: 26379, Proxy: 6380, Dashboard: 8379}}
 }
 
-// Host is a host that runs one sentinel and, unless it is a witness, one data server.
+// Host is a host that runs one sentinel and, unless it is a witness, the data servers.
 type Host struct {
 	Name string `json:"name"` // IP address or host name
 	Zone string `json:"zone,omitempty"`
@@ -144,8 +155,8 @@ func (s *Spec) DataHosts() []Host {
 
 // ServerAddrs returns the addresses of the data servers.
 func (s *Spec) ServerAddrs() (addrs []string) {
-	for _, h := range s.DataHosts() {
-		addrs = append(addrs, Addr(h.Name, s.Ports.Server))
+	for _, i := range s.Instances() {
+		addrs = append(addrs, s.AddrsOf(i)...)
 	}
 	return addrs
 }
@@ -169,7 +180,9 @@ func (s *Spec) withoutWitnessDefault(lines []string) []string {
 
 // stamped returns s with the oldest format that can describe it.
 func (s Spec) stamped() Spec {
-	if s.Format = format; s.Witnesses() > 0 {
+	if s.Format = format; !s.IsPlain() {
+		s.Format = setsFormat
+	} else if s.Witnesses() > 0 {
 		s.Format = witnessFormat
 	}
 	return s
@@ -213,11 +226,11 @@ func (s *Spec) Validate() error {
 			return err
 		}
 	}
-	return cmp.Or(s.Backup.Validate(), s.Rotation.validate(), s.validateSettings())
+	return cmp.Or(s.Rotation.validate(), s.validateSets())
 }
 
 func checkFormat(n int) error {
-	if n != format && n != witnessFormat {
+	if n < format || n > setsFormat {
 		return fmt.Errorf("format %d is not supported; use the Vedette version that wrote it", n)
 	}
 	return nil
@@ -260,6 +273,7 @@ func (s *Spec) Reference(revision int, secrets reference.Secrets) *reference.Dep
 		without |= reference.NoSavePoints
 	}
 	return &reference.Deployment{Master: s.Master, Quorum: len(s.Hosts)/2 + 1, Secrets: secrets, Without: without,
+		Cache: s.Layout.Cache, Sharded: s.Layout.Shards > 0, DefaultPassword: s.PasswordOf(s.Master),
 		ExtraServerLines: s.ServerSettings, ExtraSentinelLines: s.SentinelSettings}
 }
 
@@ -275,7 +289,10 @@ func (s *Spec) Add(h Host) error {
 	h.Join = true
 	s.Hosts = append(s.Hosts, h)
 	if !h.Witness && len(s.DataHosts()) == 3 {
-		s.SentinelSettings = s.withoutWitnessDefault(s.SentinelSettings)
+		for _, set := range s.Sets() {
+			set.SentinelSettings = s.Only(set).withoutWitnessDefault(set.SentinelSettings)
+			s.Put(set)
+		}
 	}
 	s.Retired = slices.DeleteFunc(s.Retired, func(name string) bool { return name == h.Name })
 	return nil

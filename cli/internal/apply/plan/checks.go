@@ -13,7 +13,6 @@ import (
 	"github.com/vedette-ha/vedette/internal/desired"
 	"github.com/vedette-ha/vedette/internal/reference"
 	"github.com/vedette-ha/vedette/internal/reference/bundle"
-	"github.com/vedette-ha/vedette/internal/text/conf"
 	"github.com/vedette-ha/vedette/internal/text/human"
 )
 
@@ -87,7 +86,11 @@ func (p *planner) checkUninstall() {
 func (s *State) NewestBundle() (serial int, host string) {
 	for _, name := range slices.Sorted(maps.Keys(s.Hosts)) {
 		h := s.Hosts[name]
-		if n := max(h.Serial, h.Bundles[Member].Serial, h.Bundles[Proxy].Serial, h.Bundles[Backup].Serial); n > serial {
+		n := h.Serial
+		for _, b := range h.Bundles {
+			n = max(n, b.Serial)
+		}
+		if n > serial {
 			serial, host = n, name
 		}
 	}
@@ -107,13 +110,14 @@ func (p *planner) checkFile() {
 	if p.s.Unused() {
 		return
 	}
-	if cmp.Or(f.Set.Name, old.Master) != old.Master {
+	if cmp.Or(f.Set.Name, old.Master) != old.Master && len(old.Others) > 0 {
+		p.refuse("the set %s cannot be removed or renamed, because the sentinels find each other through it", old.Master)
+	} else if cmp.Or(f.Set.Name, old.Master) != old.Master {
 		p.refuse("the set is named %s, and cannot be renamed to %s; for another deployment, name another directory in the file", old.Master, f.Set.Name)
 	}
 	if f.PortsOr(old.Ports) != old.Ports {
 		p.refuse("the ports cannot change: they are server %d, sentinel %d, proxy %d and dashboard %d", old.Ports.Server, old.Ports.Sentinel, old.Ports.Proxy, old.Ports.Dashboard)
 	}
-	p.checkRetention()
 	stays := false
 	for _, on := range p.members() {
 		former, i := p.s.FormerName(on.Name), slices.Index(old.HostNames(), on.Name)
@@ -128,18 +132,27 @@ func (p *planner) checkFile() {
 		p.refuse("the file has none of the hosts of %s (%s). To move the deployment, keep one until the next apply; for another deployment, name another directory in the file",
 			p.s.Path, human.List(old.HostNames()))
 	}
-	prefer, _ := p.s.liveValue(desired.Item{Kind: desired.KindSetting, Name: "no-loss-prefer"})
-	switch before, after := len(old.DataHosts()), len(p.spec.DataHosts()); {
-	case before > 2 && after == 2 && f.Set.Settings["no-loss-prefer"] == "":
+	for _, set := range f.Sets() {
+		if existing, exists := old.Set(set.Name); exists {
+			p.checkRetention(deployfile.SetOf(bundle.Set{Backup: existing.Backup}).Backup, set.Backup)
+			p.checkPreference(set)
+		}
+	}
+}
+
+func (p *planner) checkPreference(set deployfile.Set) {
+	prefer, _ := p.s.liveValue(set.Name, desired.Item{Kind: desired.KindSetting, Name: "no-loss-prefer"})
+	switch before, after := len(p.s.Spec.DataHosts()), len(p.spec.DataHosts()); {
+	case set.Cache:
+	case before > 2 && after == 2 && set.Settings["no-loss-prefer"] == "":
 		p.refuse("with two data hosts, choose what happens while one is down: the setting no-loss-prefer: consistency continues with one copy, and safety stops writes")
-	case after > 2 && cmp.Or(f.Set.Settings["no-loss-prefer"], prefer) == "consistency":
+	case after > 2 && cmp.Or(set.Settings["no-loss-prefer"], prefer) == "consistency":
 		p.note("With no-loss-prefer consistency, writes may have only one copy. To require two, add the setting no-loss-prefer: safety.")
 	}
 }
 
 // checkRetention keeps a deleted line from deleting backups.
-func (p *planner) checkRetention() {
-	before, after := deployfile.FromSpec(&bundle.Spec{Backup: p.s.Spec.Backup}).Set.Backup, p.g.File.Set.Backup
+func (p *planner) checkRetention(before, after *deployfile.Backup) {
 	if before == nil || after == nil || before.To != after.To || p.g.Force {
 		return
 	}
@@ -186,19 +199,20 @@ func (p *planner) checkHosts() {
 			p.refuse("the proxy of %s has port %d, which applications use; to change it, remove the host, apply, and add it again", on.Name, port)
 		case !p.hasUnit(on, anyUnit):
 			p.checkPorts(on, &h)
+		default:
+			p.checkNewPorts(on, &h)
 		}
 	}
 }
 
 func (p *planner) checkPorts(on Placement, h *Host) {
-	ports := func(member Placement) []int {
-		return slices.DeleteFunc(p.spec.Ports.All(), func(port int) bool { return member.Witness && port == p.spec.Ports.Server })
-	}
+	ports := func(member Placement) []int { return p.spec.HostPorts(member.Witness) }
 	for _, port := range ports(on) {
 		if on.Role == Member && slices.Contains(h.Listening, port) {
 			p.refuse("%s: port %d is in use", on.Name, port)
 		}
 	}
+	p.checkNewPorts(on, h)
 	port := cmp.Or(on.Port, bundle.ProxyPort)
 	shared := slices.ContainsFunc(p.members(), func(m Placement) bool {
 		return p.s.Hosts[m.Name].Machine == h.Machine && slices.Contains(ports(m), port)
@@ -229,15 +243,13 @@ func (p *planner) problems(on Placement, h *Host) (list []string) {
 	}
 	var used, limit int64
 	if !on.Witness {
-		live, _ := p.s.liveValue(desired.Item{Kind: desired.KindSetting, Name: "maxmemory"})
-		size, _ := conf.ParseMemory(cmp.Or(p.g.File.Set.Settings["maxmemory"], live))
-		if limit = int64(size); p.s.Live != nil {
+		if limit = p.reserved(); p.s.Live != nil {
 			used = p.s.Live.Memory
 		}
 	}
 	failsIf(h.Disk < 2*used+overhead, "it has %s of free disk space, and needs %s", human.Size(h.Disk), human.Size(2*used+overhead))
 	failsIf(h.Memory < max(used, limit), "it has %s of memory, and the data may take %s (maxmemory)", human.Size(h.Memory), human.Size(max(used, limit)))
-	if needed := limit + limit/2 + overhead; p.g.File.Set.Settings["maxmemory"] != "" && limit > 0 && h.Memory >= limit && h.Memory < needed {
+	if needed := limit + limit/2 + overhead; (p.spec.SharesMemory() || p.g.File.Set.Settings["maxmemory"] != "") && limit > 0 && h.Memory >= limit && h.Memory < needed {
 		p.note("%s has %s of memory, but a full server needs up to %s with this maxmemory.", on.Name, human.Size(h.Memory), human.Size(needed))
 	}
 	return list

@@ -17,6 +17,9 @@ func (p Placement) describe() string {
 	if p.Witness {
 		return "the sentinel"
 	}
+	if _, set := p.Role.Split(); set != "" {
+		return "the backup service of " + set
+	}
 	return map[Role]string{Member: "the data server and the sentinel", Proxy: "the local proxy", Backup: "the backup service"}[p.Role]
 }
 
@@ -32,14 +35,14 @@ func sorted(list []Placement, rank func(Placement) int) []Placement {
 
 // hasUnit reports whether one of the units of on exists, and passes the test.
 func (p *planner) hasUnit(on Placement, test func(Unit) bool) bool {
-	return slices.ContainsFunc(on.Processes(), func(role string) bool { u, exists := p.s.Hosts[on.Name].Units[role]; return exists && test(u) })
+	return slices.ContainsFunc(on.Processes(&p.spec), func(role string) bool { u, exists := p.s.Hosts[on.Name].Units[role]; return exists && test(u) })
 }
 
 func anyUnit(Unit) bool     { return true }
 func isRunning(u Unit) bool { return u.Running }
 
 func (p *planner) inService(on Placement) bool {
-	return !slices.ContainsFunc(on.Processes(), func(role string) bool { u := p.s.Hosts[on.Name].Units[role]; return !u.Running || !u.Enabled })
+	return !slices.ContainsFunc(on.Processes(&p.spec), func(role string) bool { u := p.s.Hosts[on.Name].Units[role]; return !u.Running || !u.Enabled })
 }
 
 func (p *planner) isListed(name string) bool {
@@ -60,7 +63,7 @@ func (p *planner) startMembers() {
 		return 2*bit.Of(!p.s.Hosts[on.Name].Configured) + bit.Of(on.Name != p.spec.DataHosts()[0].Name)
 	}) {
 		h := p.s.Hosts[on.Name]
-		responds := h.Responding >= len(on.Processes())
+		responds := h.Responding >= len(on.Processes(&p.spec))
 		switch {
 		case h.Err != "" && (p.s.Unused() || !slices.Contains(p.s.Spec.HostNames(), on.Name)):
 			p.refuse("%s: %s", on.Name, h.Err)
@@ -73,6 +76,9 @@ func (p *planner) startMembers() {
 			}
 		case p.s.Live != nil && p.s.Live.Formed && !p.isListed(on.Name) && !p.hasUnit(on, isRunning):
 			p.rejoin(on, "")
+		case p.lacksOnlyNewServers(on):
+			p.add(Step{Action: Start, On: on}, "install and start the new data servers")
+			p.current = append(p.current, on)
 		default:
 			p.deliver(Step{On: on})
 			p.add(Step{Action: Start, On: on}, "enable and start %s", on.describe())
@@ -152,13 +158,13 @@ func (p *planner) removeMembers() {
 	var stopped []Placement
 	staying := len(slices.DeleteFunc(p.members(), func(on Placement) bool { return on.In(list) }))
 	for _, on := range list {
-		if staying > len(list) && staying >= p.record.Quorum && !on.In(p.wanted) && p.serving(on, on.Name) < len(on.Processes()) {
+		if staying > len(list) && staying >= p.record.Quorum && !on.In(p.wanted) && p.serving(on, on.Name) < p.expected(on, on.Name) {
 			p.stopMember(on, on)
 			stopped = append(stopped, on)
 		}
 	}
 	for _, on := range sorted(list, func(on Placement) int {
-		return bit.Of(p.serving(on, address(on)) >= len(on.Processes())) + bit.Of(address(on) == p.master)
+		return bit.Of(p.serving(on, address(on)) >= p.expected(on, address(on))) + bit.Of(p.masters[address(on)])
 	}) {
 		old := on
 		if old.Name = address(on); !on.In(stopped) {
@@ -175,10 +181,19 @@ func (p *planner) removeMembers() {
 
 // serving counts the processes of on that work under an address. One slow login must not make a host count as lost.
 func (p *planner) serving(on Placement, address string) int {
-	if p.s.Live != nil && p.inService(on) {
+	if p.s.Live != nil && (p.inService(on) || p.lacksOnlyNewServers(on)) {
 		return max(p.s.Hosts[address].Responding, p.s.Live.Up[address])
 	}
 	return p.s.Hosts[address].Responding
+}
+
+// expected counts the processes that a healthy member has under an address. One that leaves gets no new instance.
+func (p *planner) expected(on Placement, address string) int {
+	servers := 0
+	for _, i := range p.spec.Instances() {
+		servers += bit.Of(slices.Contains(p.s.replicaSet(i).Hosts, address))
+	}
+	return 1 + max(servers, bit.Of(!on.Witness))
 }
 
 // stopMember takes the address old out of service. on is its machine, which stays if it has a new address.
@@ -186,7 +201,7 @@ func (p *planner) stopMember(on, old Placement) {
 	step, responding := Step{Action: Uninstall, On: on, Blocked: p.incomplete}, p.serving(on, old.Name)
 	p.failOver(on, old.Name)
 	// A member that has lost a process keeps the deployment from being healthy.
-	if responding >= len(on.Processes()) && p.isListed(old.Name) {
+	if responding >= p.expected(on, old.Name) && p.isListed(old.Name) {
 		step.Vacates = old.Name
 	}
 	moves := on.Name != old.Name
@@ -206,9 +221,9 @@ func (p *planner) stopMember(on, old Placement) {
 }
 
 func (p *planner) failOver(on Placement, address string) {
-	if address == p.master {
-		p.add(Step{Action: FailOver, On: on, Vacates: address}, "hand the master's role to a replica, without loss")
-		p.master = ""
+	if p.masters[address] {
+		p.add(Step{Action: FailOver, On: on, Instances: p.spec.Instances(), Vacates: address}, "hand the master's role to a replica, without loss")
+		p.masters[address], p.record.Uneven = false, true
 	}
 }
 
@@ -244,7 +259,7 @@ func (p *planner) clients() {
 // awaitedSuccessor returns why a proxy or the backup cannot leave yet, or "". A new name may be the same machine.
 func (p *planner) awaitedSuccessor(leaving Placement) string {
 	for _, on := range p.wanted {
-		if err := p.s.Hosts[on.Name].Err; on.Role == leaving.Role && err != "" && (on.Role == Backup || slices.Contains(p.record.Unreached, on.Name)) {
+		if err := p.s.Hosts[on.Name].Err; on.Role == leaving.Role && err != "" && (on.Role.Kind() == Backup || slices.Contains(p.record.Unreached, on.Name)) {
 			return on.Name + ", which may replace it, cannot be reached: " + err
 		}
 	}
@@ -252,7 +267,7 @@ func (p *planner) awaitedSuccessor(leaving Placement) string {
 }
 
 func (p *planner) uninstallClient(on Placement, blocked string) {
-	p.add(Step{Action: Uninstall, On: on, Blocked: blocked}, "uninstall %s; %s", on.describe(), map[Role]string{Proxy: "applications there lose their connections", Backup: "the backups stay"}[on.Role])
+	p.add(Step{Action: Uninstall, On: on, Blocked: blocked}, "uninstall %s; %s", on.describe(), map[Role]string{Proxy: "applications there lose their connections", Backup: "the backups stay"}[on.Role.Kind()])
 }
 
 // uninstallAll stops the sentinels before any data server, so that no failover changes the data that stays.
@@ -281,8 +296,10 @@ func (p *planner) uninstallAll() {
 	}
 	if p.g.Purge && (p.s.hasRun() || p.record.Formed) && !slices.ContainsFunc(p.Steps, func(s Step) bool { return s.Blocked != "" }) {
 		p.add(Step{Action: Clear}, "record in %s that the data is gone, so that the next apply is a first installation", p.s.Path)
-		if b := p.s.Spec.Backup; b != nil {
-			p.note("To keep the backups in %s out of a new installation's retention, give that another location.", b.Location)
+		for _, set := range p.s.Spec.Sets() {
+			if b := set.Backup; b != nil {
+				p.note("To keep the backups in %s out of a new installation's retention, give that another location.", b.Location)
+			}
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/vedette-ha/vedette/cli/internal/deployfile"
 	"github.com/vedette-ha/vedette/internal/desired"
 	"github.com/vedette-ha/vedette/internal/reference/bundle"
 )
@@ -38,6 +39,16 @@ const (
 	Release   Action = "release"   // drop a setting or a user from the record
 	Clear     Action = "clear"     // make the directory of a purged deployment that of a new one
 
+	Form      Action = "form"      // bring a new instance into service, without slots if it is a further shard
+	Join      Action = "join"      // make cluster nodes replicas in their shard
+	Reshard   Action = "reshard"   // distribute a set's slots over the file's number of shards
+	Adopt     Action = "adopt"     // complete the rebuild of a set
+	Limit     Action = "limit"     // give a set its share of the memory
+	Withdraw  Action = "withdraw"  // commit to the removal of instances; see [bundle.Spec.Withdraw]
+	Unmonitor Action = "unmonitor" // remove them from the sentinels
+	Drop      Action = "drop"      // forget them, once no host runs them
+	Spread    Action = "spread"    // even out the masters
+
 	BeginRotation   Action = "begin-rotation"
 	ReissueClients  Action = "reissue-clients"
 	AdvanceRotation Action = "advance-rotation"
@@ -48,15 +59,19 @@ const (
 type Step struct {
 	Action Action `json:"action"`
 	Host   string `json:"host,omitempty"`
+	Set    string `json:"set,omitempty"`
 	Text   string `json:"text"`
 	// Blocked says why the step cannot run. Every step that depends on it is blocked too.
 	Blocked string `json:"blocked,omitempty"`
 
 	On      Placement `json:"-"`
-	Process string    `json:"-"` // the role of the process, for Restart and Stop
+	Process string    `json:"-"` // the name of the process, for Restart and Stop
 	// Vacates, if set, is the member that the step disturbs: the deployment must be healthy, and able to spare it.
-	Vacates string                  `json:"-"`
-	Values  map[desired.Item]string `json:"-"`
+	Vacates   string                  `json:"-"`
+	Values    map[desired.Item]string `json:"-"`
+	Prefix    string                  `json:"-"` // of the keys in [Record.Values] that the step concerns
+	Instances []bundle.Instance       `json:"-"`
+	Bytes     int64                   `json:"-"` // for Limit
 }
 
 func (s Step) String() string { return strings.TrimPrefix(s.Host+": "+s.Text, ": ") }
@@ -95,7 +110,7 @@ type planner struct {
 	spec            bundle.Spec
 	record          Record
 	wanted, leaving []Placement
-	master          string          // "" if it is unknown, as after a failover
+	masters         map[string]bool // the hosts that are known to have one
 	delivered       map[string]bool // by machine
 	current         []Placement     // they have the latest bundle
 	started         []Placement
@@ -106,12 +121,14 @@ type planner struct {
 // Make returns the plan. Its order adds redundancy before it takes any away, and changes the members before
 // their clients.
 func Make(g *Goal, s *State) Plan {
-	p := &planner{g: g, s: s, wanted: Placements(g.File), delivered: map[string]bool{}}
+	p := &planner{g: g, s: s, wanted: Placements(g.File), delivered: map[string]bool{}, masters: map[string]bool{}}
 	var changes []string
 	p.spec, p.record, changes = Target(g, s)
 	p.leaving = slices.DeleteFunc(slices.Clone(p.record.Placed), func(on Placement) bool { return on.In(p.wanted) })
 	if s.Live != nil {
-		p.master = s.Live.Master
+		for _, r := range s.Live.Instances {
+			p.masters[r.Master] = true
+		}
 	}
 	if p.checkDirectory(); len(p.Refusals) > 0 {
 		return p.Plan
@@ -124,15 +141,21 @@ func Make(g *Goal, s *State) Plan {
 	p.checkLockable()
 	p.checkRebuild()
 	p.checkFile()
+	if !p.checkSets() {
+		return p.Plan
+	}
 	p.save(changes)
 	p.startMembers()
 	p.Down = s.Live == nil && !p.revives()
-	p.refresh(p.members(), "")
+	p.refreshMembers()
+	p.joinShards()
 	p.setValues(true)
 	p.removeMembers()
 	p.restartMembers()
 	p.update()
+	p.changeSets()
 	p.configure()
+	p.spread()
 	p.clients()
 	p.rotate()
 	p.checkHosts()
@@ -158,7 +181,7 @@ func (p *planner) add(step Step, format string, args ...any) {
 
 func (p *planner) byHand(step Step) string {
 	switch step.Action {
-	case Install, Refresh:
+	case Install, Start, Refresh:
 		return "run vedette install there, with " + (&bundle.Directory{Path: p.s.Path, Spec: p.spec}).BundlePath(step.Host)
 	case FailOver:
 		return "run vedette failover --here there"
@@ -208,7 +231,7 @@ func (p *planner) revives() bool {
 // describeRest notes what apply does not manage.
 func (p *planner) describeRest() {
 	f, live := p.g.File, p.s.Live
-	if b := f.Set.Backup; b != nil && b.Host.Name == "" {
+	if slices.ContainsFunc(f.Sets(), func(s deployfile.Set) bool { return s.Backup != nil && s.Backup.Host.Name == "" }) {
 		p.note("The backup has no host in the file, so apply does not install, renew or upgrade it.")
 	}
 	if slices.ContainsFunc(p.wanted, func(on Placement) bool { return on.Manual && (on.Role != Member || p.g.Upgrade) }) {

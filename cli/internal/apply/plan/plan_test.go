@@ -55,7 +55,7 @@ func scenarios() []scenario {
 		w.values[w.chosen[0]], w.values[w.chosen[1]] = "2gb", "60"
 		delete(w.values, desired.Item{Kind: desired.KindUser, Name: "reports"})
 	}
-	return []scenario{
+	return append([]scenario{
 		{"install", "", "", nil},
 		{"install with a witness", ", db3]", "]\nwitnesses: [db3]", nil},
 		{"install on unfit hosts", "", "", func(w *world, _ *Goal) {
@@ -97,14 +97,15 @@ func scenarios() []scenario {
 		{"drift", "", "", drift},
 		{"drift and an edit", "4gb", "3gb", drift},
 		{"drift overwritten", "", "", func(w *world, g *Goal) { drift(w, g); g.Overwrite = true }},
-		{"fixed facts", "  orders:\n    settings: {", "  other:\n    settings: {databases: 32, ", nil},
+		{"rename the set", "orders:", "other:", nil},
+		{"fixed facts", "settings: {", "settings: {databases: 32, ", nil},
 		{"the file of another deployment", "db1, db2, db3", "x, y, z", nil},
 		{"outdated by apply", "", "", func(w *world, _ *Goal) { w.host("db2").Stamp = Stamp{1, "alice"} }},
 		{"outdated by bundles", "", "", func(w *world, _ *Goal) { w.spec.Serial-- }},
 		{"uninstall", "", "", func(_ *world, g *Goal) { g.Uninstall = true }},
 		{"purge", "", "", func(_ *world, g *Goal) { g.Uninstall, g.Purge = true, true }},
 		{"after uninstall", "", "", func(w *world, g *Goal) { w.run(&Goal{File: g.File, Uninstall: true}, nil); w.formed = false }},
-	}
+	}, setScenarios()...)
 }
 
 func (c *scenario) start(t *testing.T) (*world, *Goal) {

@@ -25,7 +25,7 @@ type Record struct {
 	Unreached []string `json:"unreached,omitempty"`
 	// Formed means that the deployment has been seen in service, so empty hosts have lost its data.
 	Formed bool `json:"formed,omitempty"`
-	// Values holds the file's settings and users as they were last applied, by [desired.Item.String]. That tells
+	// Values holds the file's settings and users as they were last applied, by [State.Prefix] and item. That tells
 	// an edit of the file from a change made elsewhere. Listed has the master's spelling of a user's rules.
 	Values map[string]string `json:"values"`
 	Listed map[string]string `json:"listed,omitempty"`
@@ -37,6 +37,9 @@ type Record struct {
 	// What a change of hosts has yet to set.
 	Rezone []string `json:"rezone,omitempty"`
 	Quorum int      `json:"quorum,omitempty"`
+	Uneven bool     `json:"uneven,omitempty"` // apply has moved masters or changed hosts, and has yet to spread the masters
+	// Begun has the steps that must be completed although their effect may already be visible.
+	Begun []string `json:"begun,omitempty"`
 }
 
 // Stamp identifies the last run that changed the deployment. The directory and every member have it, so a
@@ -78,28 +81,81 @@ func (s *State) Known(f *deployfile.File) Record {
 			}
 		}
 	}
-	for item, value := range f.Set.Values() {
-		if live, exists := s.liveValue(item); exists && live == value {
-			if r.Values[item.String()] != value {
-				delete(r.Listed, item.String())
+	for _, set := range f.Sets() {
+		for item, value := range set.Values() {
+			key := s.Prefix(set.Name) + item.String()
+			if live, exists := s.liveValue(set.Name, item); exists && live == value {
+				if r.Values[key] != value {
+					delete(r.Listed, key)
+				}
+				r.Values[key] = value
 			}
-			r.Values[item.String()] = value
 		}
 	}
 	return r
 }
 
-func (s *State) liveValue(item desired.Item) (value string, exists bool) {
-	if s.Live != nil {
-		value, exists = s.Live.Values[item]
+// Prefix returns what precedes the items of a set, in the record and in messages. The first set has none.
+func (s *State) Prefix(set string) string {
+	if set == s.Spec.Master {
+		return ""
 	}
+	return set + ": "
+}
+
+func (s *State) liveSet(name string) (set LiveSet) {
+	if s.Live != nil {
+		set = s.Live.Sets[name]
+	}
+	return set
+}
+
+func (s *State) liveValue(set string, item desired.Item) (value string, exists bool) {
+	value, exists = s.liveSet(set).Values[item]
 	return value, exists
+}
+
+func (s *State) replicaSet(i bundle.Instance) (r ReplicaSet) {
+	if s.Live != nil {
+		r = s.Live.Instances[i]
+	}
+	return r
+}
+
+func begunKey(a Action, i bundle.Instance) string { return string(a) + " " + i.Monitored() }
+
+// HasBegun reports whether a step for i was interrupted.
+func (r *Record) HasBegun(a Action, i bundle.Instance) bool {
+	return slices.Contains(r.Begun, begunKey(a, i))
+}
+
+// Begin notes in r what must outlast an interruption of a step. serial is that of the current bundles.
+func (r *Record) Begin(step Step, serial int) {
+	switch step.Action {
+	case Form, Reshard:
+		if !r.HasBegun(step.Action, step.Instances[0]) {
+			r.Begun = append(slices.Clone(r.Begun), begunKey(step.Action, step.Instances[0]))
+		}
+		if step.Prefix != "" { // the set starts anew
+			maps.DeleteFunc(r.Values, func(key, _ string) bool { return strings.HasPrefix(key, step.Prefix) })
+		}
+	case FailOver:
+		r.Uneven = r.Uneven || len(step.Instances) > 1
+	case Withdraw:
+		r.Unsaved, r.Required = true, serial+1
+	}
 }
 
 // Complete notes in r that a step has succeeded.
 func (r *Record) Complete(step Step) {
 	switch step.Action {
-	case Save:
+	case Form, Reshard, Drop:
+		for _, i := range step.Instances {
+			r.Begun = slices.DeleteFunc(slices.Clone(r.Begun), func(key string) bool { return key == begunKey(step.Action, i) || key == begunKey(Form, i) })
+		}
+	case Spread:
+		r.Uneven = false
+	case Save, Withdraw:
 		r.Unsaved, r.Renewing = false, false
 	case Rezone:
 		r.Rezone = slices.DeleteFunc(r.Rezone, func(name string) bool { return name == step.On.Name })
@@ -107,12 +163,12 @@ func (r *Record) Complete(step Step) {
 		r.Quorum = 0
 	case Configure:
 		for item, value := range step.Values {
-			r.Values[item.String()] = value
+			r.Values[step.Prefix+item.String()] = value
 		}
 	case Release:
 		for item := range step.Values {
-			delete(r.Values, item.String())
-			delete(r.Listed, item.String())
+			delete(r.Values, step.Prefix+item.String())
+			delete(r.Listed, step.Prefix+item.String())
 		}
 	}
 	if step.Action == Forget || step.Action == Uninstall && step.On.Role != Member {
@@ -144,12 +200,11 @@ func Target(g *Goal, s *State) (spec bundle.Spec, r Record, changes []string) {
 		changes = redescribe(f, &spec, &r)
 	} else {
 		changes = changeHosts(f, s, &spec, &r)
+		r.Uneven = r.Uneven || !slices.Equal(spec.HostNames(), s.Spec.HostNames()) && len(spec.Instances()) > 1
+		changes = append(changes, addInstances(f, &spec)...)
 	}
-	if !f.Set.Backup.Describes(spec.Backup) {
-		spec.Backup, changes = f.Set.Backup.Spec(), append(changes, "no backup")
-		if spec.Backup != nil {
-			changes[len(changes)-1] = "back up to " + strings.Join(spec.Backup.Arguments(), " ") + map[bool]string{false: ", unencrypted"}[spec.Backup.Encrypted]
-		}
+	if backups := changeBackups(f, &spec); len(backups) > 0 {
+		changes = append(changes, backups...)
 	} else if g.NewS3Keys {
 		changes = append(changes, "new S3 keys")
 	}
@@ -169,6 +224,22 @@ func Target(g *Goal, s *State) (spec bundle.Spec, r Record, changes []string) {
 		r.Unsaved, r.Required = true, spec.Serial+1
 	}
 	return spec, r, changes
+}
+
+func changeBackups(f *deployfile.File, spec *bundle.Spec) (changes []string) {
+	for n, set := range spec.Sets() {
+		wanted, stays := f.Named(set.Name)
+		if !stays || wanted.Backup.Describes(set.Backup) {
+			continue
+		}
+		text := "no backup"
+		if set.Backup = wanted.Backup.Spec(); set.Backup != nil {
+			text = "back up to " + strings.Join(set.Backup.Arguments(), " ") + map[bool]string{false: ", unencrypted"}[set.Backup.Encrypted]
+		}
+		spec.Put(set)
+		changes = append(changes, text+map[bool]string{true: " for " + set.Name}[n > 0])
+	}
+	return changes
 }
 
 // renewBefore is how long before their expiry apply renews certificates unasked.
@@ -200,10 +271,14 @@ func redescribe(f *deployfile.File, spec *bundle.Spec, r *Record) (changes []str
 	}
 	next.SentinelSettings = next.WithWitnessDefault()
 	after := deployfile.FromSpec(&next)
-	if slices.Equal(before.Hosts, after.Hosts) && before.Ports == after.Ports && before.Set.Name == after.Set.Name && maps.Equal(before.Set.Settings, after.Set.Settings) {
+	same := func(a, b deployfile.Set) bool {
+		return a.Name == b.Name && a.Layout == b.Layout && maps.Equal(a.Settings, b.Settings)
+	}
+	if slices.Equal(before.Hosts, after.Hosts) && before.Ports == after.Ports && slices.EqualFunc(before.Sets(), after.Sets(), same) {
 		return nil
 	}
 	spec.Master, spec.Hosts, spec.Ports, spec.ServerSettings, spec.SentinelSettings = next.Master, next.Hosts, next.Ports, next.ServerSettings, next.SentinelSettings
+	spec.Layout, spec.Others, spec.Leaving = next.Layout, next.Others, nil
 	spec.Retired, r.Values = nil, (&State{Spec: *spec}).Known(f).Values
 	return []string{"the hosts and settings of the file"}
 }
@@ -226,7 +301,7 @@ func changeHosts(f *deployfile.File, s *State, spec *bundle.Spec, r *Record) (ch
 		return changes
 	}
 	// The quorum follows the majority, unless the operator has chosen one that the remaining sentinels can spare.
-	text, _ := s.liveValue(desired.Item{Kind: desired.KindSetting, Name: "quorum"})
+	text, _ := s.liveValue(spec.Master, desired.Item{Kind: desired.KindSetting, Name: "quorum"})
 	live, _ := strconv.Atoi(text)
 	chosen, _ := strconv.Atoi(f.Set.Settings["quorum"])
 	if majority := len(spec.Hosts)/2 + 1; chosen > 0 || r.Quorum > 0 || live == 0 || live == len(s.Spec.Hosts)/2+1 || live > majority {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/vedette-ha/vedette/cli/internal/service"
 	"github.com/vedette-ha/vedette/internal/reference"
+	"github.com/vedette-ha/vedette/internal/reference/bundle"
 	"github.com/vedette-ha/vedette/internal/text/bit"
 )
 
@@ -74,7 +75,7 @@ func (p *planner) isStale(on Placement, process string) bool {
 // restartMembers completes one host before it touches the next, so that a bad version stops at the first.
 func (p *planner) restartMembers() {
 	begun := func(on Placement) bool { return p.hasUnit(on, func(u Unit) bool { return u.Stale != "" }) }
-	for _, on := range sorted(p.members(), func(on Placement) int { return 2*bit.Of(!begun(on)) + bit.Of(on.Name == p.master) }) {
+	for _, on := range sorted(p.members(), func(on Placement) int { return 2*bit.Of(!begun(on)) + bit.Of(p.masters[on.Name]) }) {
 		if p.s.FormerName(on.Name) != "" {
 			continue
 		}
@@ -83,11 +84,11 @@ func (p *planner) restartMembers() {
 		} else {
 			p.deliver(Step{On: on, Vacates: on.Name})
 		}
-		if p.isStale(on, service.Server) {
+		if slices.ContainsFunc(p.spec.Instances(), func(i bundle.Instance) bool { return p.isStale(on, ServerOf(i)) }) {
 			p.failOver(on, on.Name)
 		}
 		rezones := p.rezone(on)
-		for _, process := range on.Processes() {
+		for _, process := range on.Processes(&p.spec) {
 			if p.isStale(on, process) && !(rezones && process == service.Sentinel) {
 				p.add(Step{Action: Restart, On: on, Process: process, Vacates: on.Name}, "restart the %s with the new binary", process)
 				p.note("Clients of port %d, and those without a proxy, reconnect when their host restarts.", p.spec.Ports.Proxy)

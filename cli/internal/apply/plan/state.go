@@ -1,7 +1,9 @@
 package plan
 
 import (
+	"cmp"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/vedette-ha/vedette/cli/internal/deployfile"
@@ -12,7 +14,7 @@ import (
 
 // Goal is what the operator asks for.
 type Goal struct {
-	File *deployfile.File
+	File *deployfile.File // anchored to the directory's first set
 	// Software is what a host without Vedette gets and, with Upgrade, every other host too.
 	Software Software
 	Upgrade  bool
@@ -22,7 +24,8 @@ type Goal struct {
 	NewS3Keys  bool // the backup bundle gets other credentials
 	Rotation   Rotation
 	Overwrite  bool // replace values that were set outside the file
-	Force      bool // accept a deleted retention option, or lock out an application host that cannot be reached
+	Force      bool // accept a deleted retention option or set, or lock out an application host that cannot be reached
+	Spread     bool // even out the masters
 	SkipChecks bool // failed checks of a host are only notes
 
 	Uninstall, Purge bool
@@ -53,14 +56,33 @@ type State struct {
 
 // Live is what the running processes report. Hosts appear by name.
 type Live struct {
-	Master   string
+	Master   string         // of the first instance
 	Formed   bool           // the sentinels have a Raft leader, and the master has replicas
 	Listed   []string       // the hosts of which the sentinels know a process
 	Up       map[string]int // how many of a host's processes they reach
 	Zones    map[string]string
 	Proxies  []string // addresses of the local proxies
-	Memory   int64    // used by the master, in bytes
+	Memory   int64    // used by the masters, in bytes
 	Findings []string // those that make the deployment unhealthy
+
+	Sets      map[string]LiveSet             // by name; lacks those whose master does not respond
+	Instances map[bundle.Instance]ReplicaSet // those that the sentinels monitor
+}
+
+// ReplicaSet is the state of one instance on all hosts.
+type ReplicaSet struct {
+	Master   string
+	Hosts    []string // of the master and the replicas
+	Eligible []string // those to which apply may move the master
+
+	Responds     bool // the master has reported the rest
+	Slots        int
+	Keys, Memory int64
+	Limits       []int64 // the maxmemory of each server that responds
+}
+
+// LiveSet is the configuration of a set.
+type LiveSet struct {
 	// Values holds the settings and users. One that is equivalent to the file's or the record's has that spelling.
 	Values map[desired.Item]string
 	Chosen []desired.Item // the items that an operator has set, and that the file could hold
@@ -76,21 +98,45 @@ const (
 	Backup Role = service.Backup
 )
 
+// BackupOf returns the role that backs up a further set.
+func BackupOf(set string) Role { return Backup + "-" + Role(set) }
+
+// Split returns one of the three roles, and the set of a result of [BackupOf].
+func (r Role) Split() (kind Role, set string) {
+	before, set, _ := strings.Cut(string(r), "-")
+	return Role(before), set
+}
+
+// Kind returns the first result of Split.
+func (r Role) Kind() Role { kind, _ := r.Split(); return kind }
+
+// ServerOf returns the name of an instance among a member's processes.
+func ServerOf(i bundle.Instance) string {
+	if i.ID == "" {
+		return service.Server
+	}
+	return service.Server + "-" + i.ID
+}
+
 // Placement is a role on a host.
 type Placement struct {
 	Role Role `json:"role"`
 	deployfile.Host
 }
 
-// Processes returns the roles of p's processes, in the order of their restart.
-func (p Placement) Processes() []string {
+// Processes returns the names of p's processes, in the order of their restart.
+func (p Placement) Processes(spec *bundle.Spec) []string {
 	switch {
 	case p.Role != Member:
 		return []string{string(p.Role)}
 	case p.Witness:
 		return []string{service.Sentinel}
 	}
-	return []string{service.Sentinel, service.Server}
+	list := []string{service.Sentinel}
+	for _, i := range spec.Instances() {
+		list = append(list, ServerOf(i))
+	}
+	return list
 }
 
 // In reports whether list has p's role on p's host.
@@ -105,10 +151,16 @@ func Placements(f *deployfile.File) (list []Placement) {
 		list = append(list, Placement{Member, h})
 	}
 	for _, h := range f.Applications {
+		h.Port = cmp.Or(h.Port, f.Set.Port)
 		list = append(list, Placement{Proxy, h})
 	}
 	if b := f.Set.Backup; b != nil && b.Host.Name != "" {
 		list = append(list, Placement{Backup, b.Host})
+	}
+	for _, set := range f.Others {
+		if set.Backup != nil && set.Backup.Host.Name != "" {
+			list = append(list, Placement{BackupOf(set.Name), set.Backup.Host})
+		}
 	}
 	return list
 }
@@ -133,7 +185,7 @@ type Survey struct {
 	Package                 string // version of the Debian package, if Binary is part of it
 
 	Bundles    map[Role]Installed // of this deployment
-	Units      map[string]Unit    // by the role of the process; has those that vedette install has written
+	Units      map[string]Unit    // by the name of the process; has those that vedette install has written
 	Configured bool               // it has a configuration file of a data server or a sentinel
 	HasData    bool               // their directories are not empty
 	Foreign    bool               // it is a member of another deployment
@@ -158,5 +210,6 @@ type Unit struct {
 	Running, Enabled bool
 	// Stale is the version of a process whose binary has been replaced since it started.
 	Stale string
-	Port  int // of a local proxy
+	Port  int           // of a local proxy
+	Hold  time.Duration // its --hold-timeout, if it has that option
 }

@@ -29,12 +29,16 @@ func (d Drift) String() string {
 	return fmt.Sprintf("%s is %q, but the file has %q", d.Item, *d.Live, *d.File)
 }
 
-// relaxes reports whether a value lets writes continue with fewer replicas, which a removal or a restart may need.
-func (p *planner) relaxes(item desired.Item, value string) bool {
-	live, exists := p.s.liveValue(item)
+// relaxes reports whether a value lets writes continue with fewer replicas, which a removal or a restart may need,
+// or makes room for the keys of a shard that is removed.
+func (p *planner) relaxes(set deployfile.Set, item desired.Item, value string) bool {
+	live, exists := p.s.liveValue(set.Name, item)
 	switch {
 	case !exists || item.Kind != desired.KindSetting:
 		return false
+	case item.Name == "maxmemory" && set.Shards > 0:
+		before, after := parseSize(live), parseSize(value)
+		return before > 0 && (after == 0 || after > before)
 	case item.Name == "min-ack-replicas" || item.Name == "min-replicas-to-write":
 		before, _ := strconv.Atoi(live)
 		after, err := strconv.Atoi(value)
@@ -46,81 +50,110 @@ func (p *planner) relaxes(item desired.Item, value string) bool {
 // setValues plans either the relaxing values or the others. It merges three ways: a value changes only if its
 // line has changed since it was last applied.
 func (p *planner) setValues(relaxing bool) {
-	wanted, settings := p.g.File.Set.Values(), map[desired.Item]string{}
-	maps.DeleteFunc(wanted, func(item desired.Item, value string) bool { return p.relaxes(item, value) != relaxing })
+	for _, set := range p.g.File.Sets() {
+		p.setValuesOf(set, relaxing)
+	}
+}
+
+// prefix is [State.Prefix], which a first installation may yet change.
+func (p *planner) prefix(set string) string { return (&State{Spec: p.spec}).Prefix(set) }
+
+func (p *planner) setValuesOf(set deployfile.Set, relaxing bool) {
+	wanted, settings, step := set.Values(), map[desired.Item]string{}, Step{Action: Configure, Set: set.Name, Prefix: p.prefix(set.Name)}
+	if p.isNew(p.instancesOf(set.Name)[0]) {
+		step.Blocked = p.incomplete
+	} else if p.s.Live != nil && p.s.liveSet(set.Name).Values == nil {
+		step.Blocked = "its master does not respond"
+	}
+	maps.DeleteFunc(wanted, func(item desired.Item, value string) bool { return p.relaxes(set, item, value) != relaxing })
 	var texts []string
 	for _, item := range slices.SortedFunc(maps.Keys(wanted), func(a, b desired.Item) int { return cmp.Compare(a.String(), b.String()) }) {
-		switch text := p.change(item, wanted[item]); {
+		switch text := p.change(set, item, wanted[item]); {
 		case text == "":
 		case item.Kind == desired.KindUser:
-			p.add(Step{Action: Configure, Values: map[desired.Item]string{item: wanted[item]}}, "%s", text)
+			step.Values = map[desired.Item]string{item: wanted[item]}
+			p.add(step, "%s%s", step.Prefix, text)
 		default:
 			settings[item], texts = wanted[item], append(texts, text)
 		}
 	}
 	if len(settings) > 0 { // together, because one may be valid only with another
-		p.add(Step{Action: Configure, Values: settings}, "%s", strings.Join(texts, "; "))
+		step.Values = settings
+		p.add(step, "%s%s", step.Prefix, strings.Join(texts, "; "))
 	}
 }
 
 // configure plans the remaining values, and accounts for those that are not in the file.
 func (p *planner) configure() {
 	p.setValues(false)
-	wanted := p.g.File.Set.Values()
+	for _, set := range p.g.File.Sets() {
+		p.release(set)
+	}
+}
+
+func (p *planner) release(set deployfile.Set) {
+	wanted, prefix, live := set.Values(), p.prefix(set.Name), p.s.liveSet(set.Name)
 	for _, key := range slices.Sorted(maps.Keys(p.record.Values)) {
-		kind, name, _ := strings.Cut(key, " ")
+		rest, isOwn := strings.CutPrefix(key, prefix)
+		if !isOwn || strings.Contains(rest, ": ") || p.startsEmpty(set.Name) {
+			continue
+		}
+		kind, name, _ := strings.Cut(rest, " ")
 		item, consequence := desired.Item{Kind: desired.Kind(kind), Name: name}, "it keeps its value"
 		if item.Kind == desired.KindUser {
 			consequence = "it can log in until you run vedette user delete " + name
 		}
 		if _, stays := wanted[item]; !stays {
-			p.add(Step{Action: Release, Values: map[desired.Item]string{item: ""}}, "stop tracking the %s; %s", item, consequence)
+			p.add(Step{Action: Release, Set: set.Name, Prefix: prefix, Values: map[desired.Item]string{item: ""}}, "%sstop tracking the %s; %s", prefix, item, consequence)
 		}
 	}
-	if p.s.Live == nil {
-		return
-	}
-	for _, item := range p.s.Live.Chosen {
+	for _, item := range live.Chosen {
 		_, inFile := wanted[item]
-		if _, tracked := p.record.Values[item.String()]; !inFile && !tracked {
-			p.Drift = append(p.Drift, Drift{Item: item.String(), Live: new(p.s.Live.Values[item])})
+		if _, tracked := p.record.Values[prefix+item.String()]; !inFile && !tracked {
+			p.Drift = append(p.Drift, Drift{Item: prefix + item.String(), Live: new(live.Values[item])})
 		}
 	}
 }
 
 // change describes how an item gets the file's value, or returns "" if it is left alone.
-func (p *planner) change(item desired.Item, value string) string {
-	live, exists := p.s.liveValue(item)
-	applied, tracked := p.record.Values[item.String()]
+func (p *planner) change(set deployfile.Set, item desired.Item, value string) string {
+	prefix := p.prefix(set.Name)
+	live, exists := p.s.liveValue(set.Name, item)
+	applied, tracked := p.record.Values[prefix+item.String()]
+	if installed, _ := p.spec.Set(set.Name); p.startsEmpty(set.Name) {
+		applied, tracked = value, deployfile.HasLine(installed, item, value)
+	}
 	unedited := tracked && applied == value
-	if item.Kind == desired.KindSetting && desired.EndsDurability(item.Name, value) && (!unedited || p.s.Unused()) {
+	if item.Kind == desired.KindSetting && !set.Cache && desired.EndsDurability(item.Name, value) && (!unedited || p.s.Unused()) {
 		p.note("With %s %s, a power failure of all servers can lose acknowledged writes.", item.Name, value)
 	}
 	switch {
-	case exists && live == value, unedited && p.s.Live == nil, item.Name == "quorum" && item.Kind == desired.KindSetting && p.record.Quorum > 0:
+	case exists && live == value, unedited && p.s.liveSet(set.Name).Values == nil, item.Name == "quorum" && item.Kind == desired.KindSetting && p.record.Quorum > 0 && prefix == "":
 		return ""
 	case unedited && !p.g.Overwrite:
-		if p.Drift = append(p.Drift, Drift{Item: item.String(), File: &value}); exists {
+		if p.Drift = append(p.Drift, Drift{Item: prefix + item.String(), File: &value}); exists {
 			p.Drift[len(p.Drift)-1].Live = &live
 		}
 		return ""
 	case item.Kind == desired.KindUser && !exists:
-		return fmt.Sprintf("create the %s with %q; its password is in %s/%s", item, value, p.s.Path, PasswordFile(item.Name))
+		return fmt.Sprintf("create the %s with %q; its password is in %s/%s", item, value, p.s.Path, PasswordFile(prefix, item.Name))
 	case item.Kind == desired.KindUser && item.Name == "default":
 		p.note("Applications log in as the user default. Commands outside its new rules will fail with NOPERM.")
 	case item.Kind == desired.KindSetting && deployfile.IsImmutable(item.Name):
-		p.refuse("a server reads %s only when it starts. Change it in /var/lib/vedette/server.conf on each host and in server_settings of %s/deployment.json, "+
-			"and run vedette restart", item.Name, p.s.Path)
+		p.refuse("a server reads %s only when it starts. Change it in %s/server.conf on each host and in server_settings of %s/deployment.json, "+
+			"and run vedette restart", item.Name, p.instancesOf(set.Name)[0].Dir(), p.s.Path)
 	}
 	text := fmt.Sprintf("set %s to %q", strings.TrimPrefix(item.String(), "setting "), value)
 	switch {
 	case !exists:
 		return text
-	case tracked && live != applied, !tracked && slices.Contains(p.s.Live.Chosen, item):
+	case tracked && live != applied, !tracked && slices.Contains(p.s.liveSet(set.Name).Chosen, item):
 		return fmt.Sprintf("%s (now %q, which was set outside the file)", text, live)
 	}
 	return fmt.Sprintf("%s (now %q)", text, live)
 }
 
 // PasswordFile returns the path, in the deployment directory, of the first password of a user from the file.
-func PasswordFile(user string) string { return "users/" + user + ".password" }
+func PasswordFile(prefix, user string) string {
+	return "users/" + strings.Replace(prefix, ": ", "/", 1) + user + ".password"
+}

@@ -25,11 +25,13 @@ type world struct {
 	created  bool
 	reissued bool
 
-	machines map[string]*machine // by address
-	master   string
-	listed   []string // the Raft members
-	values   map[desired.Item]string
-	chosen   []desired.Item
+	machines  map[string]*machine             // by address
+	sets      map[bundle.Instance]*replicaSet // those that are monitored
+	listed    []string                        // the Raft members
+	values    map[desired.Item]string         // of the first set
+	chosen    []desired.Item
+	used      map[string]int64 // by each server of a set
+	abandoned bool             // an interruption also ends the run
 
 	ca        int                         // the generation before any rotation in progress
 	passwords map[bundle.RotationKind]int // likewise
@@ -65,11 +67,12 @@ func (w *world) goal(text string) *Goal {
 	}
 	if w.machines == nil {
 		w.spec, w.machines, w.passwords = f.Spec(), map[string]*machine{}, map[bundle.RotationKind]int{}
+		w.sets = map[bundle.Instance]*replicaSet{}
 		w.spec.Revision, w.spec.AppliedRevision = reference.Revision(), reference.Revision()
 		w.spec.SentinelSettings = w.spec.WithWitnessDefault()
 	}
 	version := cmp.Or(f.Binary, "0.3.0")
-	return &Goal{File: f, Software: software(version), Upgrade: f.Binary != "", Version: version}
+	return &Goal{File: f.Anchored(w.spec.Master), Software: software(version), Upgrade: f.Binary != "", Version: version}
 }
 
 func (w *world) host(name string) *machine {
@@ -97,9 +100,7 @@ func (w *world) lose(name string) {
 			w.machines[address] = &machine{lost: true}
 		}
 	}
-	if w.master == name {
-		w.master = w.running(service.Server)[0]
-	}
+	w.failOver(name)
 }
 
 // observe passes the directory through JSON, as a new process would read it.
@@ -109,12 +110,13 @@ func (w *world) observe(g *Goal) *State {
 	if err := json.Unmarshal(text, &[]any{&s.Spec, &s.Record}); err != nil {
 		w.t.Fatalf("%v", err)
 	}
-	if w.master != "" && w.runs(w.master, service.Server) && len(w.running(service.Sentinel)) > 0 {
-		s.Live = &Live{Master: w.master, Formed: len(w.running(service.Sentinel)) > 1, Listed: w.listed, Values: w.values, Chosen: w.chosen}
+	if first := w.spec.Instances()[0]; w.serves(first) && len(w.running(service.Sentinel)) > 0 {
+		s.Live = &Live{Master: w.sets[first].master, Formed: len(w.running(service.Sentinel)) > 1, Listed: w.listed}
+		w.observeSets(s.Live)
 	}
 	for _, on := range s.Known(g.File).Placed {
 		h := Host{Survey: w.host(on.Name).Survey}
-		for _, process := range []string{service.Server, service.Sentinel} {
+		for _, process := range (Placement{Role: Member}).Processes(&w.spec) {
 			if w.runs(on.Name, process) {
 				h.Responding, h.Serial = h.Responding+1, h.Bundles[Member].Serial
 			}
@@ -144,8 +146,12 @@ func (w *world) run(g *Goal, interrupt func() bool) (done []Step) {
 			w.t.Fatalf("%v waits for a master that nothing starts", step)
 		}
 		w.record = s.Known(g.File)
+		w.record.Begin(*step, w.spec.Serial)
 		for i, part := range append(w.parts(g, s, *step), func() { w.record.Complete(*step); done = append(done, *step) }) {
 			if i > 0 && interrupt != nil && interrupt() {
+				if w.abandoned {
+					return done
+				}
 				break
 			}
 			if part(); w.formed && !g.Uninstall {
@@ -161,10 +167,10 @@ func (w *world) run(g *Goal, interrupt func() bool) (done []Step) {
 func (w *world) checkQuorum(step Step) {
 	sentinels := len(w.running(service.Sentinel))
 	needed, _ := strconv.Atoi(w.values[quorum])
-	copies := map[bool]int{false: 2, true: 1}[w.spec.Witnesses() > 0]
-	if 2*sentinels <= len(w.listed) || sentinels < needed || !w.runs(w.master, service.Server) || len(w.running(service.Server)) < copies {
-		w.t.Fatalf("%v leaves the sentinels %v of %v with quorum %d, and the servers %v with master %s", step, w.running(service.Sentinel), w.listed, needed, w.running(service.Server), w.master)
+	if 2*sentinels <= len(w.listed) || sentinels < needed {
+		w.t.Fatalf("%v leaves the sentinels %v of %v with quorum %d", step, w.running(service.Sentinel), w.listed, needed)
 	}
+	w.checkSets(step)
 }
 
 func passwordOf(role Role) bundle.RotationKind {
@@ -205,8 +211,11 @@ func (w *world) installBundle(on Placement) {
 	if on.Role != Member {
 		return
 	}
-	if m.Configured, m.Rebuild = true, w.spec.Rebuild; w.master == "" {
-		w.master, w.values = on.Name, deployfile.FromSpec(&w.spec).Set.Values()
+	for _, i := range w.spec.Leaving {
+		delete(m.Units, ServerOf(i))
+	}
+	if m.Configured, m.Rebuild = true, w.spec.Rebuild; len(w.sets) == 0 {
+		w.values = w.monitor(w.spec.Instances()[0], on.Name).values
 		if w.values[quorum] = fmt.Sprint(len(w.spec.Hosts)/2 + 1); on.Name != w.spec.DataHosts()[0].Name {
 			w.t.Fatalf("%s is installed before the initial master", on.Name)
 		}
@@ -218,7 +227,7 @@ func (w *world) parts(g *Goal, s *State, step Step) (parts []func()) {
 	on, m := step.On, w.host(step.Host)
 	then := func(part func()) { parts = append(parts, part) }
 	each := func(do func(process string)) {
-		for _, process := range on.Processes() {
+		for _, process := range on.Processes(&w.spec) {
 			if cmp.Or(step.Process, process) == process {
 				then(func() { do(process) })
 			}
@@ -235,6 +244,9 @@ func (w *world) parts(g *Goal, s *State, step Step) (parts []func()) {
 	case Install, Start, Refresh:
 		if then(func() { w.installBundle(on) }); step.Action != Refresh {
 			each(start)
+		}
+		if step.Action == Install && on.Role == Member {
+			then(func() { w.join(on.Name, w.spec.Instances()) })
 		}
 	case Deliver:
 		then(func() {
@@ -256,6 +268,9 @@ func (w *world) parts(g *Goal, s *State, step Step) (parts []func()) {
 		each(stop)
 	case Uninstall:
 		each(func(process string) { delete(m.Units, process); delete(m.logins, on.Role) })
+		for _, i := range w.spec.Leaving {
+			then(func() { delete(m.Units, ServerOf(i)) })
+		}
 		if g.Purge {
 			then(func() { delete(m.Bundles, on.Role) })
 		}
@@ -266,6 +281,8 @@ func (w *world) parts(g *Goal, s *State, step Step) (parts []func()) {
 		spec, record, _ := Target(g, s)
 		then(func() { w.record, g.Renew = record, false })
 		then(func() { spec.Serial++; w.spec, w.created = spec, true })
+	case Form, Join, Reshard, Limit, Withdraw, Unmonitor, Drop, Spread, Adopt:
+		w.setParts(g, s, step, then)
 	default:
 		then(func() { w.changeDeployment(g, step) })
 	}
@@ -275,14 +292,16 @@ func (w *world) parts(g *Goal, s *State, step Step) (parts []func()) {
 func (w *world) changeDeployment(g *Goal, step Step) {
 	switch r := w.spec.Rotation; step.Action {
 	case FailOver:
-		w.master = slices.DeleteFunc(w.running(service.Server), func(name string) bool { return name == w.master })[0]
+		w.failOver(step.Vacates)
 	case Forget:
 		if step.On.Role != Member {
 			delete(w.host(step.Host).logins, step.On.Role)
-		} else if w.listed = slices.DeleteFunc(w.listed, func(name string) bool { return name == step.Host }); w.runs(step.Host, service.Server) {
+		} else if w.listed = slices.DeleteFunc(w.listed, func(name string) bool { return name == step.Host }); w.forget(step.Host) {
 			w.t.Fatalf("%v, but it is running", step)
 		}
-	case Configure, SetQuorum:
+	case Configure:
+		w.configure(step)
+	case SetQuorum:
 		maps.Copy(w.values, step.Values)
 	case Update:
 		w.spec.Revision, w.spec.AppliedRevision = reference.Revision(), reference.Revision()
@@ -316,7 +335,7 @@ func (w *world) checkReached(g *Goal) {
 	var want, got []string
 	for _, on := range Placements(g.File) {
 		m := w.host(on.Name)
-		for _, process := range on.Processes() {
+		for _, process := range on.Processes(&w.spec) {
 			want = append(want, m.Machine+" "+process)
 		}
 		if g.Upgrade && m.Version != g.Software.Version || m.Bundles[on.Role].Serial < w.record.Required || on.Role == Member && !slices.Contains(w.listed, on.Name) {
@@ -334,11 +353,7 @@ func (w *world) checkReached(g *Goal) {
 	if slices.Sort(want); !slices.Equal(slices.Compact(got), want) || len(w.listed) != len(g.File.Hosts) || w.values[quorum] != fmt.Sprint(len(w.listed)/2+1) {
 		w.t.Fatalf("running %q with the members %v and quorum %s; want %q\n%+v", got, w.listed, w.values[quorum], want, Make(g, w.observe(g)))
 	}
-	for item, value := range g.File.Set.Values() {
-		if w.values[item] != value {
-			w.t.Fatalf("%v is %q, want %q", item, w.values[item], value)
-		}
-	}
+	w.checkSetsReached(g)
 	if p := Make(g, w.observe(g)); len(p.Steps)+len(p.Refusals)+len(p.Drift) > 0 || p.Down || g.Rotation.End && w.spec.Rotation != nil {
 		w.t.Fatalf("a second run has the plan %+v", p)
 	}

@@ -1,0 +1,111 @@
+package plan
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"pgregory.net/rapid"
+)
+
+const layout = `hosts: [db1, db2, db3]
+applications: [app1]
+sets:
+  orders: {}
+  events: {shards: 2, users: {reports: +@read}, backup: {host: backup1, to: /events}}
+  pages: {kind: cache, settings: {maxmemory: 1gb}}
+`
+
+func setScenarios() []scenario {
+	change := func(name, old, replacement string, prepare func(*world, *Goal)) scenario {
+		return scenario{"installed sets: " + name, example, layout, func(w *world, g *Goal) {
+			w.install(layout, nil)
+			if *g = *w.goal(strings.Replace(layout, old, replacement, 1)); prepare != nil {
+				prepare(w, g)
+			}
+		}}
+	}
+	return []scenario{
+		{"install several sets", example, layout, nil},
+		{"install shards", "settings: {maxmemory: 4gb}", "shards: 3", nil},
+		{"add a cache above the first set", "sets:\n", "sets:\n  pages: {kind: cache}\n", nil},
+		{"add a set to an old release", "sets:\n", "sets:\n  pages: {}\n", func(w *world, _ *Goal) { w.host("app1").Version = "0.2.0" }},
+		change("add a shard", "shards: 2", "shards: 3", nil),
+		change("remove a shard", "shards: 2", "shards: 1", nil),
+		change("remove a shard without a member", "shards: 2", "shards: 1", func(w *world, _ *Goal) { w.lose("db3") }),
+		change("remove the cache", "pages:", "#", nil),
+		change("remove a set with keys", "events:", "#", nil),
+		change("remove a set by force", "events:", "#", func(_ *world, g *Goal) { g.Force = true }),
+		change("remove the first set", "orders:", "#", nil),
+		change("fixed facts", "{}\n  events: {", "{shards: 2}\n  events: {kind: cache, ", nil),
+		change("no room for another", "  pages", "  jobs: {}\n  pages", func(w *world, _ *Goal) { w.used = map[string]int64{"orders": 1500 << 20} }),
+		change("a port is in use", "  pages", "  jobs: {port: 8080}\n  pages", func(w *world, _ *Goal) { w.host("app1").Listening = []int{8080} }),
+		change("replace a lost host", "db2", "db4", func(w *world, _ *Goal) { w.lose("db2") }),
+		change("replace a host", "db2", "db4", nil),
+		change("upgrade", "hosts:", "binary: 0.4.0\nhosts:", nil),
+		change("spread", "", "", func(w *world, g *Goal) { w.failOver("db2"); g.Spread = true }),
+	}
+}
+
+func generatedSets(t *rapid.T, sharded bool) string {
+	pick := func(list ...string) string { return rapid.SampledFrom(list).Draw(t, "choice") }
+	first := "a: {" + map[bool]string{true: "shards: " + pick("1", "2", "3")}[sharded] + "}, "
+	return "sets: {" + first + pick("", "b: {kind: cache}, ") + pick("", "c: {users: {u: +get}, backup: {host: vault, to: /c}}, ", "c: {users: {u: +set}}, ") +
+		pick("", "d: {settings: {maxmemory: "+pick("200mb", "500mb")+"}, shards: "+pick("1", "2", "4")+"}") + "}"
+}
+
+// Sets and shards come and go while hosts and versions change. Runs are interrupted, and some are then abandoned
+// for another file.
+func TestGeneratedLayoutsConverge(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		w, hosts, version := &world{t: t}, []string{"h1", "h2", "h3"}, "0.3.0"
+		sometimes := func() bool { return rapid.IntRange(0, 5).Draw(t, "chance") == 5 }
+		sharded := rapid.Bool().Draw(t, "sharded")
+		file := func() string {
+			return fmt.Sprintf("hosts: [%s]\napplications: [app]\nbinary: %s\n%s", strings.Join(hosts, ", "), version, generatedSets(t, sharded))
+		}
+		goal := func() *Goal { g := w.goal(file()); g.Force = true; return g }
+		w.install(file(), sometimes)
+		for round := range 4 {
+			if w.abandoned = rapid.Bool().Draw(t, "abandoned"); w.abandoned {
+				g := goal()
+				t.Logf("abandoned %q", w.run(g, sometimes))
+				if w.abandoned = false; len(w.spec.Leaving) > 0 { // they cannot return before they are gone
+					w.run(g, nil)
+				}
+			}
+			if i := rapid.IntRange(0, 5).Draw(t, "replaced"); i < len(hosts) {
+				if sometimes() {
+					w.lose(hosts[i])
+				}
+				hosts[i] = fmt.Sprint("new", round)
+			}
+			if sometimes() {
+				version = fmt.Sprintf("0.%d.0", 4+round)
+			}
+			g := goal()
+			t.Logf("%q", w.run(g, sometimes))
+			w.checkReached(g)
+		}
+	})
+}
+
+func TestChangingSetsDisturbsNoOther(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		const hosts = "hosts: [x, y, z]\napplications: [app]\n"
+		w := &world{t: t}
+		w.install(hosts+generatedSets(t, true), nil)
+		g := w.goal(hosts + generatedSets(t, true))
+		if moves := Moves(w.spec.Instances(), w.observe(g).Live); len(moves) > 0 {
+			t.Fatalf("the initial masters need the moves %v", moves)
+		}
+		g.Force = true
+		for _, step := range w.run(g, nil) {
+			if step.Vacates != "" || slices.Contains([]Action{Restart, Stop, Spread}, step.Action) {
+				t.Fatal(step)
+			}
+		}
+		w.checkReached(g)
+	})
+}
