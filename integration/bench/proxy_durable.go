@@ -119,13 +119,17 @@ func (b *bench) startDurable(ctx context.Context, side string) (endpoint, error)
 
 // runDurableLoads measures throughput. Two deployments idle while the third is measured.
 func runDurableLoads(ctx context.Context, b *bench) error {
-	loads := slices.DeleteFunc(durableLoads(), func(l durableLoad) bool { return !b.includes(l.name) })
+	return b.compareEndpoints(ctx, durableLoads(), append([]string{redisSide, vedetteSide}, installedPeers(haproxySide)...), b.startDurable)
+}
+
+func (b *bench) compareEndpoints(ctx context.Context, loads []durableLoad, order []string, start func(context.Context, string) (endpoint, error)) error {
+	loads = slices.DeleteFunc(loads, func(l durableLoad) bool { return !b.includes(l.name) })
 	if len(loads) == 0 {
 		return nil
 	}
-	order, endpoints := append([]string{redisSide, vedetteSide}, installedPeers(haproxySide)...), map[string]endpoint{}
+	endpoints := map[string]endpoint{}
 	for _, side := range order {
-		e, err := b.startDurable(ctx, side)
+		e, err := start(ctx, side)
 		if err != nil {
 			return err
 		}
