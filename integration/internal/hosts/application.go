@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"os"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -18,6 +20,7 @@ import (
 type Application struct {
 	f            *Fleet
 	count, dials atomic.Int64
+	longest      atomic.Int64 // the duration of the slowest write
 	stop         context.CancelFunc
 	done         chan struct{} // closed when the application has stopped
 	err          error         // why it stopped by itself; set before done is closed
@@ -26,28 +29,50 @@ type Application struct {
 // StartApplication starts an application, which runs until [Application.Verify] or the end of the test.
 func (f *Fleet) StartApplication(host string) *Application {
 	f.T.Helper()
+	return f.StartApplicationOf(host, Set{Addr: LocalProxy})
+}
+
+// Set says how an application reaches one of several sets.
+type Set struct {
+	Name    string // empty for the first set
+	Addr    string
+	Sharded bool // use a cluster client, and counters in all shards
+}
+
+// PasswordFile returns the path of the set's password on the workstation.
+func (s Set) PasswordFile() string {
+	return "vedette-deploy/application/secrets/" + strings.TrimSuffix("server-default."+s.Name, ".") + ".password"
+}
+
+// StartApplicationOf is like StartApplication for any set.
+func (f *Fleet) StartApplicationOf(host string, set Set) *Application {
+	f.T.Helper()
+	password, err := os.ReadFile(f.Dir + "/" + set.PasswordFile())
+	f.Check(err)
 	ctx, stop := context.WithCancel(f.T.Context())
-	a, login := &Application{f: f, stop: stop, done: make(chan struct{})}, f.LocalLogin(host)
-	client := redis.NewClient(&redis.Options{Addr: LocalProxy, Password: login.Password,
+	a, dial := &Application{f: f, stop: stop, done: make(chan struct{})}, f.Dialer(host)
+	client := redis.NewUniversalClient(&redis.UniversalOptions{Addrs: []string{set.Addr}, Password: strings.TrimSpace(string(password)), IsClusterMode: set.Sharded,
 		Dialer: func(ctx context.Context, network, addr string) (net.Conn, error) {
 			a.dials.Add(1)
-			return login.Dial(ctx, network, addr)
+			return dial(ctx, network, addr)
 		}})
 	go func() {
 		defer close(a.done)
 		defer client.Close()
-		a.err = a.write(ctx, client)
+		a.err = a.write(ctx, client, map[bool]int64{false: 1, true: 32}[set.Sharded])
 	}()
 	f.T.Cleanup(func() { <-a.done })
 	a.AwaitProgress()
 	return a
 }
 
-func (a *Application) write(ctx context.Context, client *redis.Client) error {
+func (a *Application) write(ctx context.Context, client redis.UniversalClient, counters int64) error {
 	key := fmt.Sprint("count:", time.Now().UnixNano())
 	for pace := time.Tick(50 * time.Millisecond); ctx.Err() == nil; <-pace {
-		got, err := client.Incr(context.WithoutCancel(ctx), key).Result()
-		if want := a.count.Load() + 1; got != want || err != nil {
+		began := time.Now()
+		got, err := client.Incr(context.WithoutCancel(ctx), fmt.Sprint(key, ":", a.count.Load()%counters)).Result()
+		a.longest.Store(max(a.longest.Load(), int64(time.Since(began))))
+		if want := a.count.Load()/counters + 1; got != want || err != nil {
 			return fmt.Errorf("at %s, the application's INCR returned %d, %v; want %d", time.Now().Format(time.StampMilli), got, err, want)
 		}
 		a.count.Add(1)
@@ -72,6 +97,9 @@ func (a *Application) AwaitProgress() {
 		return nil
 	})
 }
+
+// LongestPause returns how long the slowest write has taken.
+func (a *Application) LongestPause() time.Duration { return time.Duration(a.longest.Load()) }
 
 // Reconnects returns how often the library has connected again, which it does without an error.
 func (a *Application) Reconnects() int { return int(a.dials.Load()) - 1 }

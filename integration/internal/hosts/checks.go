@@ -25,7 +25,7 @@ func (f *Fleet) AwaitHealthy() {
 				return errors.New(w.Text)
 			}
 		}
-		if n := len(f.Hosts()); len(p.Masters) != 1 || len(p.Masters[0].Replicas) != n-1 || len(p.Sentinels) < n {
+		if n := len(f.Hosts()); len(p.Masters) == 0 || slices.ContainsFunc(p.Masters, func(m admin.Master) bool { return len(m.Replicas) != n-1 }) || len(p.Sentinels) < n {
 			return fmt.Errorf("want %d hosts: %s", n, out)
 		}
 		_, err := f.Try("vedette cli -h " + f.Hosts()[0] + " -p 26379 sentinel master mymaster | grep -x safe")
