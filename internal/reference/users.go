@@ -114,7 +114,6 @@ func clusterRules() map[string]string {
 	return map[string]string{
 		"replication":  "~* +@all -@admin +cluster", // a slot migration replays writes, and a search queries all shards
 		"sentinel":     "+cluster",
-		LocalProxyUser: "+cluster|nodes +cluster|shards +cluster|slots +cluster|info",
 		BackupHostUser: "+cluster|nodes",
 	}
 }

@@ -342,10 +342,7 @@ func (e *executor) withdraw(ctx context.Context, step plan.Step) error {
 	})
 	if len(emptied) > 0 {
 		e.detail(fmt.Sprintf("Waiting %v, the proxies' hold timeout.", e.holdTimeout()))
-		select {
-		case <-ctx.Done():
-		case <-time.After(e.holdTimeout()):
-		}
+		pause(ctx, e.holdTimeout())
 	}
 	err := e.retry(ctx, "the shards to be empty", func(p *admin.Snapshot) error {
 		for _, i := range emptied {
@@ -363,7 +360,15 @@ func (e *executor) withdraw(ctx context.Context, step plan.Step) error {
 	return e.dir.Save(time.Now(), false)
 }
 
+func pause(ctx context.Context, d time.Duration) {
+	select {
+	case <-ctx.Done():
+	case <-time.After(d):
+	}
+}
+
 func (e *executor) unmonitor(ctx context.Context, step plan.Step) error {
+	defer pause(ctx, time.Second) // for the proxies to move a shard's idle clients
 	return e.retry(ctx, "the sentinels", func(p *admin.Snapshot) error {
 		for _, i := range slices.Backward(step.Instances) {
 			if i.MasterIn(p) == nil {

@@ -87,6 +87,9 @@ func (e *executor) actGuarded(ctx context.Context, step plan.Step) error {
 	}
 	var servers []service.Process
 	for _, i := range e.dir.Spec.Instances() {
+		if step.Process == plan.ServerOf(i) && e.state.Live.Instances[i].Master == "" { // it is not in service yet
+			return e.restartMember(ctx, step)
+		}
 		servers = append(servers, e.process(step.Vacates, plan.ServerOf(i)))
 	}
 	if step.Action == plan.Restart || step.Action == plan.Rezone {
@@ -153,10 +156,7 @@ func (e *executor) forget(ctx context.Context, on plan.Placement) error {
 		listed, err := spec.ForgetRetired(ctx, e.live)
 		if listed && err == nil {
 			err = errors.New("they still list it")
-			select { // for the reset to take effect
-			case <-ctx.Done():
-			case <-time.After(time.Second):
-			}
+			pause(ctx, time.Second) // for the reset to take effect
 		}
 		return err == nil, err
 	})

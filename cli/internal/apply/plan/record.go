@@ -139,6 +139,10 @@ func (r *Record) Begin(step Step, serial int) {
 		if step.Prefix != "" { // the set starts anew
 			maps.DeleteFunc(r.Values, func(key, _ string) bool { return strings.HasPrefix(key, step.Prefix) })
 		}
+	case Configure: // or a value that an interrupted run has set would pass for a change outside the file
+		for item := range step.Values {
+			delete(r.Values, step.Prefix+item.String())
+		}
 	case FailOver:
 		r.Uneven = r.Uneven || len(step.Instances) > 1
 	case Withdraw:
