@@ -1,6 +1,8 @@
 package install
 
 import (
+	"archive/tar"
+	"bytes"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -198,7 +200,12 @@ func TestRefusalChangesNothing(t *testing.T) {
 // A rebuilt server with a configuration but no data would start empty.
 func TestDamagedSeedLeavesNoServer(t *testing.T) {
 	h := newTestHost(t)
-	h.b.Seed, h.b.Data = &bundle.Seed{File: "dump.rdb"}, strings.NewReader("not a snapshot")
+	var archive bytes.Buffer
+	w := tar.NewWriter(&archive)
+	_ = w.WriteHeader(&tar.Header{Name: "dump.rdb.zst", Size: 14})
+	_, _ = w.Write([]byte("not a snapshot"))
+	_, h.b.Data, _ = bundle.ReadUpToData(&archive)
+	h.b.Seed = &bundle.Seed{File: "dump.rdb"}
 	if err := h.install(); !strings.Contains(fmt.Sprint(err), "truncated or damaged") {
 		t.Errorf("error %v", err)
 	}
