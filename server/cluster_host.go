@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/tlsconfig"
+	"github.com/vedette-ha/vedette/replication"
 	"github.com/vedette-ha/vedette/server/command"
 	"github.com/vedette-ha/vedette/server/internal/admission"
 	"github.com/vedette-ha/vedette/server/internal/disconnect"
@@ -41,6 +42,17 @@ func (h nodeHost) Definitions() []persist.Aux {
 }
 
 func (h nodeHost) HearsSentinels() bool { return noLossHost(h).HasSentinelContact() }
+
+func (h nodeHost) ReceiptsSurvive(at replication.Offset) bool {
+	switch s := h.s; {
+	case !s.proxies.InUse():
+		return true
+	case s.repl.Keeping():
+		return s.noLoss.IsMaster() && s.noLoss.Reached().At >= at
+	default:
+		return s.repl.AckedBy(at) == s.repl.AckedBy(0)
+	}
+}
 
 func (h nodeHost) Delete(keys [][]byte) {
 	h.s.effects.enter()

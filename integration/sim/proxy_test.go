@@ -59,16 +59,19 @@ func withProxy(t *testing.T, seed uint64, noLoss bool, f func(c *cluster, p *pro
 }
 
 // startProxy starts a proxy that listens at ip, and connects from the named host.
-func startProxy(c *cluster, ip, host string) (p *proxyNode, stop func()) {
+func startProxy(c *cluster, ip, host string, tune ...func(*proxy.Options)) (p *proxyNode, stop func()) {
 	p = &proxyNode{c: c, host: c.host(host)}
 	p.log.start = c.start
 	o := proxy.Options{Master: "m", Sentinel: client.Options{Dial: p.host.Dial}, DialServer: p.dial, SecureServer: proxy.NoTLS,
 		Bind: []string{ip}, Port: 6380, HoldTimeout: proxyTimeout, Log: p.log.logger(),
-		Listen: func(context.Context, string, int, int) (net.Listener, error) {
-			return c.net.Host(ip).Listen(":6380")
+		Listen: func(_ context.Context, _ string, port, _ int) (net.Listener, error) {
+			return c.net.Host(ip).Listen(fmt.Sprint(":", port))
 		}}
 	for _, s := range c.sentinels {
 		o.Sentinels = append(o.Sentinels, s.addr())
+	}
+	for _, change := range tune {
+		change(&o)
 	}
 	proc := &process{host: c.net.Host(ip)}
 	c.launch("proxy", proc, proxy.New(o).Run)

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/tlsconfig"
+	"github.com/vedette-ha/vedette/replication"
 	"github.com/vedette-ha/vedette/server/command"
 )
 
@@ -34,6 +35,8 @@ type Host interface {
 	Command(name []byte) *command.Command
 	// HearsSentinels reports whether a sentinel has sent a command recently.
 	HearsSentinels() bool
+	// ReceiptsSurvive reports whether the next master would have the proxies' receipts up to an offset.
+	ReceiptsSurvive(at replication.Offset) bool
 
 	// Delete deletes keys and propagates the deletion. DeleteAll deletes every key.
 	Delete(keys [][]byte)

@@ -11,6 +11,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/internal/info"
 	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/replication"
 	"github.com/vedette-ha/vedette/server/cluster"
 )
 
@@ -113,6 +114,9 @@ func (m *outgoingMigration) preflight(ctx context.Context) error {
 // prepareCommit makes the source and the target persist that the sentinels are about to decide who owns
 // the slots. It runs before clients are paused, and returns the target's config epoch.
 func (m *outgoingMigration) prepareCommit(ctx context.Context, t *targetConn) (targetEpoch uint64, err error) {
+	if err := m.awaitReceipts(ctx); err != nil { // so that a failed replica does not prolong the pause
+		return 0, err
+	}
 	var epoch uint64
 	if err := m.retryOnLoop(ctx, func() error {
 		n := m.node
@@ -130,6 +134,32 @@ func (m *outgoingMigration) prepareCommit(ctx context.Context, t *targetConn) (t
 		return 0, fmt.Errorf("target error: %w", err)
 	}
 	return targetEpoch, nil
+}
+
+// awaitReceipts waits until this node's replicas have the writes so far. The target gets them without their
+// receipts, so a replica that lacked one would tell a proxy to send that write again.
+func (m *outgoingMigration) awaitReceipts(ctx context.Context) error {
+	var end replication.Offset
+	n, requested := m.node, false
+	err := m.retryOnLoop(ctx, func() error {
+		if !requested {
+			end = n.repl.Stream().Offset()
+		}
+		switch {
+		case n.host.ReceiptsSurvive(end):
+			return nil
+		case m.pauseTimer != nil && n.migration.pauseExpired:
+			return errSourceReplica
+		case !requested:
+			requested = true
+			n.repl.RequestAcks()
+		}
+		return errNotReady
+	})
+	if errors.Is(err, errSentinelTimeout) {
+		return errSourceReplica
+	}
+	return err
 }
 
 // await tells the target to keep the imported keys for the sentinels' decision (RECEIVESLOTS AWAIT). It
@@ -152,6 +182,9 @@ func (t *targetConn) await(ctx context.Context, sourceEpoch uint64) (uint64, err
 // their decision.
 func (m *outgoingMigration) handOverBySentinels(ctx context.Context, t *targetConn, targetEpoch uint64, replicas int) error {
 	if err := t.awaitDurable(ctx, replicas, durabilityTimeout); err != nil {
+		return err
+	}
+	if err := m.awaitReceipts(ctx); err != nil {
 		return err
 	}
 	var q *assignRequest

@@ -3,6 +3,8 @@ package cluster
 import (
 	"context"
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -35,7 +37,14 @@ type proxiedCluster struct {
 func startProxiedCluster(t *testing.T) *proxiedCluster {
 	set, err := loopback.Open(loopback.Config{Dir: t.TempDir(), Ports: harness.Ports, Binary: harness.Vedette, Shards: 2})
 	harness.Must(t, err)
-	t.Cleanup(set.Close)
+	t.Cleanup(func() {
+		set.Close()
+		for _, p := range set.Processes() {
+			if log, _ := os.ReadFile(filepath.Join(p.Dir, "log")); t.Failed() {
+				t.Logf("%s on port %d:\n%s", filepath.Base(p.Dir), p.Port, log[max(0, len(log)-8000):])
+			}
+		}
+	})
 	c, p := &proxiedCluster{Set: set, t: t, store: fdstoretest.Start(t, 64)}, set.Proxy
 	p.Program, p.Args = "sh", append([]string{"-c", `LISTEN_PID=$$ exec "$0" "$@"`, p.Program}, p.Args...)
 	p.Env = append(p.Env, "NOTIFY_SOCKET="+c.store.Socket)
