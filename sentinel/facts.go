@@ -41,6 +41,9 @@ func (lp *loop) facts(w ownFacts, name string) *topology.Set {
 		return nil
 	}
 	f.Config, f.NoSystemd = lp.configReport(name), os.Getenv("NOTIFY_SOCKET") == ""
+	if f.Config.Roster.Cache {
+		f.Losses = nil // the history keeps them, but they are no fault
+	}
 	f.AbsentProxies = lp.proxies.Absent(name, f.Config.Roster)
 	f.Proxies, f.Backups = lp.proxies.List(name), lp.backupsOf(name)
 	f.Via, f.NotLed = w.self.Addr, lp.clusterErrors[name]

@@ -66,11 +66,16 @@ func WriteVerdict(f *topology.Set, found []Finding) Verdict {
 	return Verdict{Healthy, "Served", "the master responds; no proxy probes it"}
 }
 
+// CacheGuarantee is the label of the [GuaranteeVerdict] for a cache.
+const CacheGuarantee = "Cache"
+
 // GuaranteeVerdict says which failures an acknowledged write survives now.
 func GuaranteeVerdict(f *topology.Set) Verdict {
 	const mayLose = "a failover can lose the latest writes"
 	c := f.Copies
 	switch {
+	case c == nil && f.Config.Roster.Cache:
+		return Verdict{Healthy, CacheGuarantee, "keys are evicted and not persisted, and " + mayLose}
 	case c == nil || c.State == "":
 		return Verdict{Healthy, "Asynchronous replication", mayLose}
 	case c.State == "superseded":

@@ -68,8 +68,11 @@ func checkVersions(ck *checker) {
 	}
 	slices.SortFunc(versions, func(a, b string) int { return cmp.Or(semver.Compare("v"+a, "v"+b), cmp.Compare(a, b)) })
 	wanted, health, advice := ck.f.Config.Roster.Version, Degraded, "To finish the upgrade, run vedette apply."
-	if hosts[wanted] == nil {
-		wanted, health, advice = versions[len(versions)-1], Healthy, "Install the same version everywhere, and restart the processes that still run the other."
+	if wanted == "" {
+		health, advice = Healthy, "Install the same version everywhere, and restart the processes that still run the other."
+	}
+	if hosts[wanted] == nil { // a package may spell it differently
+		wanted = versions[len(versions)-1]
 	}
 	for _, version := range slices.Compact(versions) {
 		if version != wanted {

@@ -310,9 +310,9 @@ func (ck *checker) explainWorkload(f *Finding, r *topology.Report, s *info.Signa
 			since = commandName(s.Command) + " from " + client
 			f.advise("Unless the application fills the keys again, restore a backup. To see what was removed", query(r.Addr, "INFO changes"))
 		}
-		f.Cause, f.AffectsClients = fmt.Sprintf("On %s, far more lookups miss since %s.", human.LowerFirst(subject), since), true
+		f.Cause, f.AffectsClients = fmt.Sprintf("On %s, far more lookups miss since %s.", human.LowerFirst(subject), since), !ck.f.Config.Roster.Cache
 	case info.SignalEviction:
-		f.Cause, f.AffectsClients = subject+" keeps evicting keys to stay within maxmemory, and most lookups miss.", true
+		f.Cause, f.AffectsClients = subject+" keeps evicting keys to stay within maxmemory, and most lookups miss.", !ck.f.Config.Roster.Cache
 		f.advise(raiseMaxmemory(ck, "If the keys in use do not fit, raise the limit", r.Addr, max(i.MemoryMax, i.Memory)))
 	}
 }

@@ -120,6 +120,9 @@ func summaryRow(now time.Time, m *admin.Master, h admin.Health) []cell {
 	if n := len(m.Replicas); n > 0 {
 		replicas = fmt.Sprintf("%d of %d %s eligible for promotion", eligible, n, plural.Form(n, "replica", "replicas"))
 	}
+	if m.Guarantee.Label == diagnosis.CacheGuarantee {
+		replicas += "; a cache, which can lose writes"
+	}
 	if b := m.Backup; b != nil && b.ID != "" {
 		replicas += ", last backup " + human.Duration(now.Sub(b.Taken)) + " ago"
 	}
@@ -142,6 +145,9 @@ func (s Style) master(p *admin.Snapshot, m *admin.Master) []string {
 	lines = append(lines, s.rows(gap, table)...)
 	for _, c := range diagnosis.ListedChanges(p.At, m.Changes) {
 		lines = append(lines, s.rows(gap, [][]cell{{{"change", dim}, {human.Duration(p.At.Sub(c.At)) + " ago: " + admin.Printable(c.Describe()), plain}}})...)
+	}
+	if m.Guarantee.Label == diagnosis.CacheGuarantee {
+		lines = append(lines, s.rows(gap, [][]cell{{{"cache", dim}, {m.Guarantee.Detail, plain}}})...)
 	}
 	if text := diagnosis.DescribeDetection(&m.Detection); text != "" {
 		lines = append(lines, s.rows(gap, [][]cell{{{"detection", dim}, {admin.Printable(text), plain}}})...)

@@ -79,6 +79,8 @@ func TestApply(t *testing.T) {
 	})
 	app.Verify()
 	harness.Equal(t, app.Reconnects(), 0)
+	f.Step("stop the proxy", stoppedProxy().test)
+	awaitPlainlyHealthy(f, hosts.On("app1", "vedette status"))
 }
 
 func TestApplySettingsAndCredentials(t *testing.T) {
