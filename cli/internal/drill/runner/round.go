@@ -149,7 +149,9 @@ func (s *Session) measure(ctx context.Context, r *drill.Round, began, zero, ende
 		}
 	}
 	r.States = s.states.take(began, zero, ended)
-	r.Figures.Measure(r.Timeline, r.New)
+	if r.Figures.Measure(r.Timeline, r.New); r.Scenario == "switchover" {
+		r.Figures.Detected = drill.None // a stall of the master is not what has started it
+	}
 	gap, from := rec.Outage(zero, ended)
 	r.Figures.Outage, r.Figures.Gap = drill.Millis(gap), drill.Millis(from.Sub(zero))
 	r.Figures.Reads = drill.Millis(rec.ReadOutage(zero, ended))
