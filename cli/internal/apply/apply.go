@@ -113,6 +113,7 @@ func (e *executor) run(ctx context.Context) error {
 		e.result.Pending = slices.DeleteFunc(e.result.Pending, func(s plan.Step) bool { return s.Blocked == "" })
 		e.result.Changed = len(e.result.Steps) > 0
 	default:
+		e.publishRosters(ctx, true)
 		if err := cmp.Or(e.finishRecord(ctx), e.reportHealth(ctx)); err != nil {
 			return err
 		}
@@ -211,6 +212,9 @@ func (e *executor) show(p *plan.Plan) {
 
 func (e *executor) step(ctx context.Context, step plan.Step) error {
 	e.say("[%d/%d] %v", len(e.result.Steps)+1, len(e.result.Steps)+len(e.result.Pending), step)
+	if !e.result.Changed {
+		e.publishRosters(ctx, false)
+	}
 	if err := e.beginRecord(ctx, step); err != nil {
 		return err
 	}

@@ -81,6 +81,19 @@ func (g *Group) summaryFrom(ctx context.Context, sentinel string) (s desired.Sum
 	return s, json.Unmarshal(v.Bytes(), &s)
 }
 
+// Rosters returns the roster of each sentinel that responds and keeps one. One that was upgraded may have missed it.
+func (g *Group) Rosters(ctx context.Context) (list []desired.Roster) {
+	for i := range g.sentinels {
+		if !g.sentinels[i].Answered {
+			continue
+		}
+		if s, err := g.summaryFrom(ctx, g.sentinels[i].Addr); err == nil && s.Roster != nil {
+			list = append(list, *s.Roster)
+		}
+	}
+	return list
+}
+
 // NoLoss reports whether the sentinels say that the group is in no-loss mode.
 func (g *Group) NoLoss(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, admin.ElectionTimeout)
