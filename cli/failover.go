@@ -42,16 +42,20 @@ The exit status is 0 if a replica was promoted or --here found nothing to do, an
 		&cli.StringFlag{Name: "zone", Usage: "move the master, or all masters of a cluster, to this `ZONE`; a standby site becomes the active one"},
 		&cli.BoolFlag{Name: "here", DisableDefaultText: true, Usage: "fail over only if the master runs on this host or in this container"},
 		&cli.BoolFlag{Name: "yes", Aliases: []string{"y"}, DisableDefaultText: true, Usage: "skip the confirmation prompt"},
-		&cli.DurationFlag{Name: "catch-up", DefaultText: "5s", Usage: "`TIME` allowed for the replica to catch up while writes are paused"},
+		&cli.DurationFlag{Name: "catch-up", DefaultText: "5s, or 30s for a distant standby", Usage: "`TIME` allowed for the replica to catch up; writes are paused meanwhile, except for a distant standby"},
 		&cli.DurationFlag{Name: "wait", Value: time.Minute, Usage: "`TIME` to wait for the failover to finish"},
 		&cli.BoolFlag{Name: "coordinated", DisableDefaultText: true, Usage: "abort unless the old master can hand over without data loss"},
 		&cli.BoolFlag{Name: "force", DisableDefaultText: true, Usage: "ignore failover-min-interval; with --takeover, proceed even if other sentinels may be alive"},
 		&cli.BoolFlag{Name: "accept-data-loss", DisableDefaultText: true, Usage: "allow promoting a replica that lacks data"},
+		&cli.BoolFlag{Name: "old-site-stopped", DisableDefaultText: true, Usage: "with --accept-data-loss, promote a distant standby: confirms that the active site is stopped, and implies --takeover"},
 		&cli.BoolFlag{Name: "takeover", DisableDefaultText: true, Usage: "proceed without a majority; only if the other sentinels are permanently lost"},
 	}, func(c *cli.Context, d *admin.Deployment) error { return failOver(c, d, std) })
 }
 
 func failOver(c *cli.Context, d *admin.Deployment, std Streams) error {
+	if c.Bool("old-site-stopped") && !(c.Bool("accept-data-loss") && (c.IsSet("zone") || c.IsSet("to"))) {
+		return usagef("--old-site-stopped requires --accept-data-loss, and --zone or --to (see vedette failover --help)")
+	}
 	if c.IsSet("zone") {
 		return failOverToZone(c, d, std)
 	}
@@ -103,7 +107,8 @@ func failOverMaster(c *cli.Context, d *admin.Deployment, std Streams, p *admin.S
 		}
 	}
 	r := admin.SwitchRequest{Name: m.Name, Sentinel: m.Source, To: c.String("to"), Zone: c.String("zone"), CatchUp: c.Duration("catch-up"),
-		Coordinated: c.Bool("coordinated"), Force: c.Bool("force"), AcceptLoss: c.Bool("accept-data-loss"), TakeOver: c.Bool("takeover")}
+		Coordinated: c.Bool("coordinated"), Force: c.Bool("force"), AcceptLoss: c.Bool("accept-data-loss"), TakeOver: c.Bool("takeover"),
+		SiteStopped: c.Bool("old-site-stopped")}
 	plain := admin.SwitchRequest{Name: r.Name, Sentinel: r.Sentinel}
 	if source := p.Sentinel(m.Source); r != plain && source != nil && !source.Ours {
 		return errors.New("failover options are not supported by Redis Sentinel, which selects the replica itself")
@@ -120,7 +125,11 @@ func failOverMaster(c *cli.Context, d *admin.Deployment, std Streams, p *admin.S
 			return errors.New("nothing was changed")
 		}
 	}
-	ctx, cancel := context.WithTimeout(c.Context, c.Duration("wait"))
+	wait := c.Duration("wait")
+	if !c.IsSet("wait") {
+		wait += r.CatchUp
+	}
+	ctx, cancel := context.WithTimeout(c.Context, wait)
 	defer cancel()
 	began := time.Now()
 	f, err := d.Switch(ctx, r, func(s admin.Step) {
@@ -160,6 +169,7 @@ func warnAboutDrift(out io.Writer, m *admin.Master, r admin.SwitchRequest) {
 func withFlagNames(reply string) string {
 	return strings.NewReplacer(
 		"add TAKEOVER", "add --takeover", "without TAKEOVER", "without --takeover",
+		"ACCEPT-DATA-LOSS", "--accept-data-loss", "OLD-SITE-STOPPED", "--old-site-stopped",
 		"add FORCE", "add --force", "FORCE overrides", "--force overrides",
 	).Replace(reply)
 }
@@ -233,6 +243,9 @@ func failoverQuestion(m *admin.Master, r admin.SwitchRequest) string {
 	}
 	if r.Zone != "" && !m.Zones.Allows(r.Zone) {
 		text += "The standby site will become the active one, and automatic failovers will stay within it.\n"
+	}
+	if r.SiteStopped {
+		text += "Nothing can fence the old site. If it still runs, it acknowledges writes until it reconnects, and those are lost too.\n"
 	}
 	if r.TakeOver {
 		text += "This sentinel will act alone. If the others are still running, this can cause a split brain with two masters.\n"

@@ -281,7 +281,9 @@ type (
 		// waits briefly for [Drained].
 		Drain bool
 		Wanted
-		refreshed bool // INFO was already refreshed for this request
+		// SiteStopped is the confirmation that the active site of distant-zones acknowledges no more writes.
+		SiteStopped bool `json:",omitzero"`
+		refreshed   bool // INFO was already refreshed for this request
 	}
 	// Drained reports that the master's proxies hold new requests, or cannot be made to.
 	Drained struct {

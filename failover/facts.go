@@ -113,7 +113,7 @@ func (m *Machine) serverFacts(now time.Time, w *watch, n *monitor.Server) topolo
 		}
 		return s
 	}
-	s.MovedTo = w.MovedTo(n)
+	s.MovedTo, s.Async = w.MovedTo(n), w.IsAsyncStandby(n)
 	s.Unfit, s.Copy = string(w.judge.Replica(n, promotion.Request{})), m.outOfSyncCode(w, n)
 	if c := w.Claim(); c != nil && c.Target == n.ID.Addr { // n is being promoted by the running failover
 		if s.Trouble == string(TroubleRole) {
@@ -257,6 +257,9 @@ func (m *Machine) outOfSyncCode(w *watch, n *monitor.Server) string {
 		if i := slices.IndexFunc(w.Agreed.Safety.Set, func(c Copy) bool { return m.names.SameAddr(c.Addr, n.ID.Addr) }); i >= 0 && w.Agreed.Safety.Set[i].ID != n.Info.NoLoss.Copy {
 			return topology.CopyLost
 		}
+	}
+	if w.IsAsyncStandby(n) && !w.judge.InSyncMember(n) {
+		return topology.CopyStandby
 	}
 	if code := w.noLoss.CannotSyncCode(n); code != "" {
 		return code

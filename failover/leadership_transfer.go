@@ -35,6 +35,7 @@ const (
 type Location struct {
 	HostID string // equal for the processes on one machine
 	Host   string // of its announced address
+	Zone   string `json:",omitzero"`
 }
 
 // leadership is the state of the comparison with the peers.
@@ -125,6 +126,9 @@ func (m *Machine) exposure(id string) (signs int) {
 		}
 		if at.HostID != "" && at.HostID == w.Master.Info.Placement.HostID {
 			signs++
+		}
+		if w.Settings().ZoneRules().IsAsync(at.Zone) {
+			signs += 2 // as slow as an election: every step of a failover would cross between the sites
 		}
 		if at.Host == w.Agreed.Addr.Host {
 			signs++

@@ -84,6 +84,7 @@ func (m *Machine) act(w *watch) {
 // Terms and epochs fence them, so they need no clock.
 func (m *Machine) maintain(w *watch) {
 	w.noLoss.TrackLoneRequest()
+	w.noLoss.TrackActiveSite()
 	// A master that failed during a stall, or that is isolated, may ask to remove the replicas that its
 	// successor needs from the in-sync set.
 	if w.RepliedSinceStall(w.Master) && !w.MayBeIsolated() {

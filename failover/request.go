@@ -95,10 +95,14 @@ func (m *Machine) requestError(w *watch, ev *FailoverRequest) string {
 
 // preconditionError is like requestError, but ignores a running failover.
 func (m *Machine) preconditionError(w *watch, ev *FailoverRequest) string {
+	ev.Wanted = w.withSite(ev.Wanted)
+	options, refusal := w.checkSiteSwitch(ev)
 	switch {
+	case refusal != "":
+		return refusal
 	case !ev.To.IsZero() && !w.HasReplica(ev.To):
 		return "ERR No such replica: " + ev.To.String()
-	case w.judge.Best(promotion.Request{Wanted: ev.Wanted}) == nil:
+	case w.judge.Best(promotion.Request{Wanted: options}) == nil:
 		return "NOGOODSLAVE " + m.noCandidateReason(w, ev)
 	case ev.Coordinated && w.Master.Info.FailoverState == "":
 		return "NOGOODPRIMARY Primary does not support FAILOVER command"

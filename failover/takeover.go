@@ -51,10 +51,14 @@ func (m *Machine) TakeoverRefusal(name string, r FailoverRequest) string {
 	if risk := m.TakeoverRisk(); risk != "" && !r.Force {
 		return "NOQUORUM " + risk
 	}
-	if reason := m.preconditionError(m.watch(name), &r); reason != "" {
+	switch reason := m.preconditionError(m.watch(name), &r); {
+	case reason == "", m.AbandonSite(name, r) != nil: // the latter completes an earlier takeover
+		return ""
+	case r.SiteStopped:
+		return reason
+	default:
 		return reason + ". Nothing was changed; SENTINEL RAFT TAKEOVER takes over without a failover"
 	}
-	return ""
 }
 
 // Replacing reports whether a failover that satisfies r is already replacing the master old, and
@@ -64,6 +68,9 @@ func (m *Machine) Replacing(name string, old Addr, r FailoverRequest) (begun, po
 	next := w.Agreed.Addr
 	if c := w.ClaimBeforeSwitch(); c != nil && !c.Target.IsZero() {
 		next = c.Target
+	}
+	if n := w.Server(next); r.Zone != "" && n != nil && n.Zone() != r.Zone {
+		next = old
 	}
 	return next != old && (r.To.IsZero() || m.names.SameAddr(r.To, next)), m.requestError(w, &r) == "" && w.OutnumbersForeign()
 }

@@ -443,6 +443,9 @@ func (h *handshake) replconfCommands() (st [][]string) {
 	if h.opt.Version != "" { // the link ID goes here, because a command may have only ten arguments before AUTH
 		st = append(st, []string{"REPLCONF", "version", h.opt.Version, "capa", capaLinkID + h.linkID})
 	}
+	if c.Zone != 0 {
+		st = append(st, []string{"REPLCONF", "capa", capaZone + c.Zone.String()})
+	}
 	if h.nodeID != "" { // Valkey's SHUTDOWN FAILOVER considers only replicas that have sent it
 		st = append(st, []string{"REPLCONF", "SET-CLUSTER-NODE-ID", h.nodeID})
 	}

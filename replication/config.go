@@ -5,6 +5,8 @@ import (
 	"io"
 	"net"
 	"time"
+
+	"github.com/vedette-ha/vedette/internal/info"
 )
 
 // Config holds the replication settings. CONFIG SET updates them through Node.Configure.
@@ -34,10 +36,11 @@ type Config struct {
 
 	MasterUser   string // masteruser, masterauth
 	MasterAuth   string
-	MasterFormer string // previous masterauth, tried if MasterAuth is rejected; may be ""
-	AnnounceIP   string // replica-announce-ip; if "", the master uses the source address
-	AnnouncePort int    // replica-announce-port, or else the listening port
-	Dir          string // directory for received snapshots and the retained stream
+	MasterFormer string      // previous masterauth, tried if MasterAuth is rejected; may be ""
+	AnnounceIP   string      // replica-announce-ip; if "", the master uses the source address
+	AnnouncePort int         // replica-announce-port, or else the listening port
+	Zone         info.ZoneID // availability-zone
+	Dir          string      // directory for received snapshots and the retained stream
 
 	Priority  int // replica-priority, replica-read-only, replica-announced; only shown in INFO
 	ReadOnly  bool

@@ -10,7 +10,7 @@ import (
 // the replica reads, so writers continue while the lag shrinks.
 //
 // It never waits for a replica that reads nothing. That includes one in a full sync. In no-loss mode, it waits for
-// an outsider only with repl-flow-control yes; see outsiders.go.
+// an outsider only with repl-flow-control yes, and never for a standby; see outsiders.go.
 
 // flowStallTimeout is how long a replica may read nothing before writers stop waiting for it. It is the default
 // ACK timeout of no-loss mode.
@@ -52,7 +52,7 @@ func (n *Node) controlFlow(now time.Time) {
 	enabled := n.IsMaster() && (always || n.conf.FlowControl == "auto" && n.noLoss.enabled)
 	n.flowCeiling = 0
 	for _, r := range n.replicas {
-		r.unpaced = !always && n.noLoss.isOutsider(r)
+		r.unpaced = (!always || r.standby.is) && n.noLoss.isOutsider(r)
 		if r.unpaced && r.backlog() > threshold {
 			n.stream.retention.takeOver(r)
 		}

@@ -54,6 +54,12 @@ func (n *Node) startDueSync(now time.Time) {
 	if n.opt.Source.SyncBusy() {
 		if n.opt.Preempt != nil && n.writesAwaitSync(now) {
 			n.opt.Preempt()
+			n.eachConsumer(func(r *Replica) {
+				if r.standby.is && r.transfer != nil {
+					n.logf(Notice, "Interrupting the full sync of the standby %s, because writes wait for another", r.Name())
+					n.drop(r, now)
+				}
+			})
 		}
 		return
 	}
@@ -74,10 +80,10 @@ func (n *Node) startDueSync(now time.Time) {
 // writesAwaitSync reports whether a no-loss master can acknowledge no write, and a replica that could change
 // that is waiting for a snapshot. An absent member that the sentinels are about to remove does not count.
 func (n *Node) writesAwaitSync(now time.Time) bool {
-	if !n.Leads() || !slices.ContainsFunc(n.replicas, func(r *Replica) bool { return r.state == WaitStart && r.copyID != "" }) {
+	if !n.Leads() || !slices.ContainsFunc(n.replicas, func(r *Replica) bool { return r.state == WaitStart && n.noLoss.mayConfirm(r) }) {
 		return false
 	}
-	online := n.countOnline(func(r *Replica) bool { return r.copyID != "" })
+	online := n.countOnline(n.noLoss.mayConfirm)
 	return online < n.noLoss.minReplicas || n.Obstacle(now) != ""
 }
 
@@ -111,7 +117,7 @@ func (n *Node) planSync() *Sync {
 	s := &Sync{ReplID: n.stream.id, StreamDB: -1}
 	first := true
 	eof := true
-	for _, r := range n.consumers {
+	for _, r := range standbysLast(n.consumers) {
 		if r.state != WaitStart {
 			continue
 		}
@@ -179,7 +185,7 @@ func (n *Node) attachToRunningSync(r *Replica) {
 		if n.conf.Diskless && r.peer.EOF && n.conf.DisklessDelay > 0 && n.delaysSync(r.waitingSince) {
 			n.logf(Notice, "Delay next BGSAVE for diskless SYNC")
 		}
-	case !s.canServe(&r.peer) || !s.offered && !s.Transfer.joinable():
+	case !s.canServe(&r.peer) || !s.offered && !s.Transfer.joinable(), len(s.replicas) > 0 && s.replicas[0].standby.is != r.standby.is:
 		if s.Target == ToSockets {
 			n.logf(Notice, "Current BGSAVE has socket target. Waiting for next BGSAVE for SYNC")
 		} else {

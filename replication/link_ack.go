@@ -30,6 +30,9 @@ func (n *Node) ackCommand() []byte {
 	if n.fsyncs.report && n.noLoss.enabled {
 		args, n.fsyncs.report = append(args, "FSYNC", strconv.FormatInt(n.fsyncs.took.Microseconds(), 10)), false
 	}
+	if n.noLoss.zoneChanged && n.noLoss.enabled {
+		args = append(args, "ZONE", n.conf.Zone.String())
+	}
 	return resp.AppendCommandString(nil, n.opt.appendLeaving(n.appendSeen(args))...)
 }
 

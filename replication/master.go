@@ -51,7 +51,8 @@ func (n *Node) Sync(c Caller, p Peer, args [][]byte, now time.Time) (*Replica, e
 		return nil, err
 	}
 	r := &Replica{Owner: c.Owner, peer: p, host: hostOf(c.Addr), legacySync: q.Old, progressAt: now}
-	if wait := n.noLoss.overruns.wait(r, now); wait > 0 && n.stream.Decide(q) != Continues && n.canSpareOutsiders(now) {
+	n.noLoss.classify(r, n.conf.Zone, n.stream.Offset(), now)
+	if wait := n.noLoss.overruns.wait(r, now); wait > 0 && n.stream.Decide(q) != Continues && (r.standby.is || n.canSpareOutsiders(now)) {
 		return nil, resp.Errorf("NOMASTERLINK %s: retry in %d s", info.SyncPostponed, wholeSeconds(wait)+1)
 	}
 	n.logf(Notice, "Replica %s asks for synchronization", r.Name())
@@ -235,7 +236,7 @@ func (n *Node) eachConsumer(fn func(*Replica)) {
 	}
 }
 
-// handleAck processes REPLCONF ACK offset [FACK offset] [FSYNC microseconds] [SEEN offset].
+// handleAck processes REPLCONF ACK offset [FACK offset] [FSYNC microseconds] [SEEN offset] [ZONE id].
 func (n *Node) handleAck(r *Replica, args [][]byte, now time.Time) {
 	for i := 0; i+1 < len(args); i += 2 {
 		offset, ok := resp.ParseInt(args[i+1])
@@ -250,6 +251,8 @@ func (n *Node) handleAck(r *Replica, args [][]byte, now time.Time) {
 			}
 		case "leaving":
 			r.leaving = offset == 1
+		case "zone":
+			r.peer.zone = info.ZoneID(offset)
 		case "fack":
 			r.aofOffset = max(r.aofOffset, Offset(offset))
 		case "seen":

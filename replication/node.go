@@ -71,6 +71,7 @@ func (n *Node) Configure(c Config) {
 	if c.BacklogSize != n.conf.BacklogSize {
 		n.stream.Resize(c.BacklogSize)
 	}
+	n.noLoss.zoneChanged = n.noLoss.zoneChanged || c.Zone != n.conf.Zone
 	n.conf, n.stream.retention.options.Dir = c, c.Dir
 }
 

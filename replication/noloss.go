@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/failpoint"
+	"github.com/vedette-ha/vedette/internal/info"
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
@@ -48,6 +49,7 @@ type noLossMode struct {
 	waiver        rescueWaiver
 	peers         string    // comma-separated addresses of its in-sync replicas when it was master
 	promisedUntil time.Time // the master's read lease forbids promotion before this time
+	zoneChanged   bool      // the zone in the handshake may be outdated, so ACKs repeat it
 
 	// masterState is set only while this server is the master that the sentinels appointed.
 	masterState
@@ -64,6 +66,7 @@ type masterState struct {
 	ackTimeout  time.Duration
 	localReads  bool
 	leasedReads bool
+	sites       info.Sites
 
 	// members lists the servers whose ACKs the master waits for: the committed in-sync set plus any
 	// server that may have been added since. A server omitted here could be promoted without having
@@ -288,6 +291,8 @@ func (n *Node) appendInSyncStatus(b []byte, r *Replica) []byte {
 		return b
 	}
 	switch m := n.noLoss.member(r.copyID); {
+	case m == nil && r.standby.is:
+		return append(b, ",copy=standby"...)
 	case m == nil:
 		return append(b, ",copy=out"...)
 	case m.committed:
@@ -308,6 +313,9 @@ func (n *Node) appendNoLossInfo(b []byte, now time.Time) []byte {
 		term--
 	}
 	line("noloss_term", strconv.FormatUint(term, 10))
+	if n.conf.Zone != 0 {
+		line("noloss_sites", k.sites.String())
+	}
 	if k.enabled && n.IsMaster() {
 		line("noloss_waivable", "1")
 	}

@@ -14,8 +14,8 @@ import (
 
 // NoLoss executes a NOLOSS command from a sentinel. args excludes the command name:
 //
-//	LEAD term copy-id version min-replicas timeout-ms confirm|lease|local host:port=copy-id …
-//	SET term version min-replicas timeout-ms confirm|lease|local host:port=copy-id …
+//	LEAD term copy-id version min-replicas timeout-ms confirm|lease|local host:port=copy-id … [SITES sites]
+//	SET term version min-replicas timeout-ms confirm|lease|local host:port=copy-id … [SITES sites]
 //	FOLLOW term host port
 //	WAIVE term master-replid fork-replid
 //	OFF [term]
@@ -78,6 +78,13 @@ func parseSet(args []string) (l masterState, err error) {
 		l.localReads = true
 	default:
 		return l, resp.ErrSyntax
+	}
+	if last := len(args) - 1; last > 5 && strings.EqualFold(args[last-1], "SITES") {
+		var ok bool
+		if l.sites, ok = info.ParseSites(args[last]); !ok {
+			return l, resp.ErrSyntax
+		}
+		args = args[:last-1]
 	}
 	if len(args)-4 > maxMembers {
 		return l, resp.ErrSyntax
@@ -173,7 +180,7 @@ func (n *Node) applyInSyncSet(term uint64, l masterState, now time.Time) error {
 		}
 	}
 	k.version, k.minReplicas, k.ackTimeout, k.members = l.version, l.minReplicas, l.ackTimeout, l.members
-	k.localReads, k.leasedReads, k.lease = l.localReads, l.leasedReads, l.lease
+	k.localReads, k.leasedReads, k.lease, k.sites = l.localReads, l.leasedReads, l.lease, l.sites
 	n.trackMemberAcks(now)
 	k.recordPeers()
 	return nil

@@ -100,6 +100,9 @@ func (n *Node) replicaByCopyID(id string) *Replica {
 // maintainInSyncSet runs once per event-loop iteration. On a master in no-loss mode, it detects
 // unresponsive in-sync replicas and updates the in-sync set that it proposes to the sentinels.
 func (n *Node) maintainInSyncSet(now time.Time) {
+	for _, r := range n.replicas {
+		n.noLoss.classify(r, n.conf.Zone, n.stream.Offset(), now)
+	}
 	if n.noLoss.term == 0 {
 		return
 	}
@@ -173,7 +176,7 @@ func (n *Node) admitReplicas(now time.Time) {
 	})
 	end := n.stream.Offset()
 	for _, r := range n.replicas {
-		if r.copyID == "" || r.leaving || !r.hasAcked || r.state != Online || end-r.ackOffset > maxJoinLag ||
+		if r.copyID == "" || r.leaving || !r.hasAcked || r.state != Online || end-r.ackOffset > maxJoinLag && !r.standby.prompt ||
 			k.member(r.copyID) != nil || len(k.members) >= maxMembers || n.staysOut(r, now) {
 			continue
 		}
@@ -192,6 +195,9 @@ func (n *Node) admitReplicas(now time.Time) {
 // is the lesser risk if r responds, and a member that cannot be removed does not.
 func (n *Node) staysOut(r *Replica, now time.Time) bool {
 	k := &n.noLoss
+	if r.standby.is && !k.admitsStandby(r, n.replicas) {
+		return true
+	}
 	if k.committedSize() <= k.minReplicas+1 && n.hasUnresponsiveMember(now) && now.Sub(r.ackAt) < k.ackTimeout {
 		return false
 	}

@@ -30,7 +30,7 @@ func (n *Node) AwaitedReplicas() []*Replica {
 // laggingOutsiders returns the outsiders that are far from the end of the stream, and do not slow writers down.
 func laggingOutsiders(replicas []*Replica, end Offset) (lagging []Copy) {
 	for _, r := range replicas {
-		if r.unpaced && r.copyID != "" && r.hasAcked && end-r.ackOffset >= minReportedLag {
+		if r.unpaced && !r.standby.is && r.copyID != "" && r.hasAcked && end-r.ackOffset >= minReportedLag {
 			lagging = append(lagging, Copy{ID: r.copyID, Addr: addrOf(r.Addr())})
 		}
 	}

@@ -29,6 +29,7 @@ type Peer struct {
 
 	copyID, nextCopyID string // IDs of its dataset now and after a full sync (no-loss mode); see Node.Meet
 	linkID             string // the same on each connection of one replica; see Node.Syncs
+	zone               info.ZoneID
 }
 
 // maxIPLen limits ip-address to the maximum length of a host name.
@@ -88,6 +89,10 @@ func (p *Peer) addCapability(arg string) {
 	if id, ok := strings.CutPrefix(arg, capaLinkID); ok && info.IsCopyID(id) {
 		p.linkID = id
 	}
+	if id, ok := strings.CutPrefix(arg, capaZone); ok {
+		zone, _ := resp.ParseInt([]byte(id))
+		p.zone = info.ZoneID(zone)
+	}
 }
 
 // capaRDBChannel is announced only by Redis 8.0 and later, so it proves support for field TTLs. Vedette
@@ -99,6 +104,7 @@ const (
 	capaFieldTTL = "field-ttl"
 	capaRDB14    = "rdb-14"
 	capaLinkID   = "link-" // followed by the ID
+	capaZone     = "zone-" // likewise
 )
 
 // IsVedette reports whether the peer is a Vedette server.

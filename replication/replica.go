@@ -56,6 +56,7 @@ type Replica struct {
 	large      largeTransfer
 	flow       flow
 	unpaced    bool // it is an outsider that flow control ignores
+	standby    standbyState
 	tcp        transport
 	written    int64 // bytes sent since SYNC or PSYNC
 

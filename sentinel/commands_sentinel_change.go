@@ -268,6 +268,9 @@ func (c *session) set(ctx context.Context, name []byte, options [][]byte) error 
 	}
 	edits, bad := c.parseEdits(settings, options)
 	enables := bad == nil && enablesNoLoss(edits)
+	if err := c.validateSites(ctx, name, edits); err != nil {
+		return err
+	}
 	if err := c.validateNoLoss(ctx, name, edits, enables); err != nil {
 		return err
 	}

@@ -41,6 +41,8 @@ func parseFailover(args [][]byte) (r failover.FailoverRequest, takeover bool, er
 			r.Force = true
 		case resp.Is(args[0], "accept-data-loss"):
 			r.AcceptLoss = true
+		case resp.Is(args[0], "old-site-stopped"):
+			r.SiteStopped, r.Force, takeover = true, true, true
 		case resp.Is(args[0], "to") && len(args) > 2:
 			port, err := parse.Port(string(args[2]))
 			if err != nil || !parse.IsWord(string(args[1])) {
@@ -94,6 +96,7 @@ func (s *Sentinel) formedWithin(ctx context.Context, limit time.Duration) bool {
 }
 
 // SENTINEL FAILOVER name [TO ip port] [ZONE zone] [TIMEOUT ms] [COORDINATED] [FORCE] [ACCEPT-DATA-LOSS] [TAKEOVER]
+// [OLD-SITE-STOPPED]
 func sentinelFailover(ctx context.Context, c *session, args [][]byte) error {
 	request, takeover, err := parseFailover(args[3:])
 	if err != nil {
@@ -149,7 +152,7 @@ func (s *Sentinel) failOver(ctx context.Context, name string, request failover.F
 	if err := s.awaitQuorum(ctx); err != nil {
 		return err
 	}
-	return s.withDrainedProxies(ctx, name, func(drain bool) error {
+	return s.withDrainedProxies(ctx, name, max(request.Timeout, failover.SiteCatchUp), func(drain bool) error {
 		request.Drain = drain
 		return s.requestFailover(ctx, name, request)
 	})

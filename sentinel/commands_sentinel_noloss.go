@@ -59,6 +59,15 @@ func (c *session) validateNoLoss(ctx context.Context, name []byte, edits []failo
 	return nil
 }
 
+// validateSites returns an error if distant-zones cannot work with these edits.
+func (c *session) validateSites(ctx context.Context, name []byte, edits []failover.Edit) error {
+	var why string
+	if err := c.withMaster(ctx, name, func(lp *loop, m *failover.Master) { why = lp.m.SitesObjection(m.Name, edits) }); err != nil || why == "" {
+		return err
+	}
+	return resp.Errorf("ERR %s", why)
+}
+
 // noLossBeginning returns the value for [failover.Set.NoLoss], or nil if no edit enables or disables
 // no-loss mode.
 func (c *session) noLossBeginning(ctx context.Context, name []byte, edits []failover.Edit) (from *failover.Beginning, err error) {

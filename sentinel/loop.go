@@ -296,7 +296,7 @@ func (lp *loop) locations(members []quorum.Member) map[string]failover.Location 
 	locations := make(map[string]failover.Location, len(members))
 	for _, m := range members {
 		addr, _ := failover.ParseAddr(m.Addr)
-		locations[m.ID] = failover.Location{HostID: placements[m.ID].HostID, Host: addr.Host}
+		locations[m.ID] = failover.Location{HostID: placements[m.ID].HostID, Host: addr.Host, Zone: placements[m.ID].Zone}
 	}
 	return locations
 }

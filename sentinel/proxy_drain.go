@@ -46,14 +46,14 @@ type proxyDrain struct {
 
 // withDrainedProxies calls start, which starts a failover, and tells it whether the master has proxies to
 // drain. The drain runs in the background, regardless of what happens to the caller.
-func (s *Sentinel) withDrainedProxies(ctx context.Context, name string, start func(drain bool) error) error {
+func (s *Sentinel) withDrainedProxies(ctx context.Context, name string, catchUp time.Duration, start func(drain bool) error) error {
 	started, drain := make(chan bool, 1), false
 	defer close(started)
 	if err := s.do(ctx, func(lp *loop) {
 		if drain = len(lp.proxies.Live(name)) > 0; drain {
 			s.wg.Go(func() {
 				if <-started {
-					(&proxyDrain{s: s, name: name}).run(lp.ctx)
+					(&proxyDrain{s: s, name: name}).run(lp.ctx, catchUp)
 				}
 			})
 		}
@@ -65,10 +65,10 @@ func (s *Sentinel) withDrainedProxies(ctx context.Context, name string, start fu
 	return err
 }
 
-// run performs the drain for a failover that has been claimed.
-func (d *proxyDrain) run(ctx context.Context) {
+// run performs the drain for a failover that has been claimed. A site switch may take catchUp to select its target.
+func (d *proxyDrain) run(ctx context.Context, catchUp time.Duration) {
 	release := func(lp *loop) { lp.step(failover.Drained{At: time.Now(), Master: d.name}) }
-	if !d.await(ctx, drainSwitchWait, d.begin) || d.group == nil {
+	if !d.await(ctx, catchUp+drainSwitchWait, d.begin) || d.group == nil {
 		_ = d.s.do(ctx, release)
 		return
 	}

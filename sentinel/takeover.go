@@ -36,10 +36,11 @@ func (s *Sentinel) takeOverAndFailOver(ctx context.Context, name string, request
 	if err := s.withMaster(ctx, name, func(lp *loop, m *failover.Master) { lp.step(failover.Look{At: time.Now(), Master: m.Name}) }); err != nil {
 		return "", err
 	}
-	if s.formedWithin(ctx, s.quorumWait(true)) {
+	formed := s.formedWithin(ctx, s.quorumWait(true))
+	if formed && !request.SiteStopped {
 		return "OK", s.failOver(ctx, name, request)
 	}
-	if member := s.quorum.Status().LeaderElsewhere; member != "" && !request.Force {
+	if member := s.quorum.Status().LeaderElsewhere; member != "" && !formed && (!request.Force || request.SiteStopped) {
 		return "", resp.Errorf("NOQUORUM The sentinel %s has a Raft leader, so a majority is alive. Send the command there, without TAKEOVER", member)
 	}
 	var old failover.Addr
@@ -49,6 +50,9 @@ func (s *Sentinel) takeOverAndFailOver(ctx context.Context, name string, request
 	}
 	if refusal != "" {
 		return "", resp.NewError(refusal)
+	}
+	if formed { // retry, because the sentinels keep attempting an automatic failover
+		return "OK", s.replaceMaster(ctx, name, old, request)
 	}
 	if err := s.quorum.TakeOver(ctx); err != nil {
 		return "", err
@@ -66,8 +70,15 @@ func (s *Sentinel) replaceMaster(ctx context.Context, name string, old failover.
 	}
 	for deadline := time.Now().Add(takeoverTimeout); ; time.Sleep(takeoverPoll) {
 		var begun, possible bool
-		if err := s.withMaster(ctx, name, func(lp *loop, m *failover.Master) { begun, possible = lp.m.Replacing(m.Name, old, request) }); err != nil || begun {
+		var abandon failover.Body
+		if err := s.withMaster(ctx, name, func(lp *loop, m *failover.Master) {
+			begun, possible = lp.m.Replacing(m.Name, old, request)
+			abandon = lp.m.AbandonSite(m.Name, request)
+		}); err != nil || begun {
 			return err
+		}
+		if abandon != nil {
+			_ = s.commit(ctx, abandon) // repeated if it fails
 		}
 		if late := time.Now().After(deadline); possible || late {
 			if err := s.failOver(ctx, name, request); err == nil || late {

@@ -74,7 +74,7 @@ func (c *cluster) agreedMaster() (addr, reason string) {
 			return "", fmt.Sprintf("%s reports %s in epoch %s, but %s reports %s in epoch %s", s.name, reported, m["config-epoch"], c.sentinels[0].name, addr, epoch)
 		case m["flags"] != "master" || state != "" && state != "none":
 			return "", fmt.Sprintf("%s: flags %q, failover-state %q", s.name, m["flags"], state)
-		case m["num-slaves"] != fmt.Sprint(min(len(c.nodes), 3)-1) || m["num-other-sentinels"] != "2":
+		case m["num-slaves"] != fmt.Sprint(min(len(c.nodes), 3)-1+c.standbys) || m["num-other-sentinels"] != "2":
 			return "", fmt.Sprintf("%s knows %s replicas and %s other sentinels", s.name, m["num-slaves"], m["num-other-sentinels"])
 		}
 		if reason := c.checkRaftFormed(s); reason != "" {

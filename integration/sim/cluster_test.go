@@ -31,6 +31,7 @@ type cluster struct {
 	writer    *writer
 	client    *testClient // the test's own client
 	faultLog  []string
+	standbys  int // number of servers in a second site
 	moved     int // number of new addresses assigned so far
 
 	// checkShape describes how the roles differ from those of a healthy deployment of this kind, or returns "".

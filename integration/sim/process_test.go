@@ -97,6 +97,7 @@ type node struct {
 	name string
 	host *memnet.Host
 	dir  string
+	zone string
 	proc *process // nil while not running
 	log  logBuffer
 	clock
@@ -117,6 +118,9 @@ repl-ping-replica-period 1
 // configure writes the node's original configuration, in which n1 is the master.
 func (n *node) configure() {
 	text := nodeConf + n.c.extraConf + "dir " + n.dir + "\n"
+	if n.zone != "" {
+		text += "availability-zone " + n.zone + "\n"
+	}
 	switch {
 	case n.nodesConf != "":
 		text += fmt.Sprintf("cluster-enabled yes\ncluster-node-timeout %d\n", invariant.NodeTimeout.Milliseconds())

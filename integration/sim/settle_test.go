@@ -75,7 +75,8 @@ func (c *cluster) checkCommitted() string {
 				if _, known := m.Lineage.Replica(r.Addr); m.Shard != nil && !known {
 					return fmt.Sprintf("%s has no offset of %s", s.name, r.Addr)
 				}
-				if m.Settings.NoLoss && (m.Safety == nil || !slices.ContainsFunc(m.Safety.Set, func(member info.Copy) bool { return member.Addr == r.Addr })) {
+				standby := m.Settings.ZoneRules().IsAsync(c.node(r.Addr.String()).zone)
+				if m.Settings.NoLoss && !standby && (m.Safety == nil || !slices.ContainsFunc(m.Safety.Set, func(member info.Copy) bool { return member.Addr == r.Addr })) {
 					return fmt.Sprintf("%s lacks %s in the in-sync set of %s", s.name, r.Addr, m.Name)
 				}
 			}

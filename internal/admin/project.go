@@ -76,6 +76,9 @@ func (m *Master) projectReplica(s *topology.Server, n Node, master *topology.Ser
 	r := Replica{Node: n, Follows: info.Addr{Host: e.MasterHost, Port: e.MasterPort}.String(),
 		LinkUp: e.MasterLinkUp, LinkDown: Span(e.MasterLinkDown), Priority: e.Priority, Lag: -1, Silent: -Span(time.Millisecond),
 		Unfit: s.WhyUnfit(), Diverged: s.Diverged(), Standby: s.Standby()}
+	if lag := s.Lag.Seconds(); s.Async && s.LagKnown {
+		r.StandbyLag = &lag
+	}
 	if s.Replied() && s.Info.Role == info.RoleSlave {
 		r.Follows, r.LinkUp = s.Info.MasterAddr.String(), s.LinkUp
 		if r.LinkUp {

@@ -182,6 +182,8 @@ type Replica struct {
 	Unfit    string `json:"unfit"`    // why it cannot be promoted, "" if it can
 	Diverged bool   `json:"diverged"` // it failed to apply, or skipped, a replicated write
 	Standby  bool   `json:"standby"`  // only an operator can promote it, because of its zone
+	// StandbyLag is a lower bound on the lag of a standby of distant-zones. It is nil for other replicas, or if unknown.
+	StandbyLag *float64 `json:"standby_lag_seconds,omitempty"`
 }
 
 // Sentinel describes one sentinel of the deployment.

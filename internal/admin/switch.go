@@ -24,6 +24,7 @@ type SwitchRequest struct {
 	Force       bool          // ignore failover-min-interval
 	AcceptLoss  bool          // allow promoting a replica that lacks data
 	TakeOver    bool          // proceed without a majority of the sentinels
+	SiteStopped bool          // the active site of distant-zones is stopped; implies TakeOver
 }
 
 func (r SwitchRequest) command() ([]any, error) {
@@ -44,7 +45,8 @@ func (r SwitchRequest) command() ([]any, error) {
 	for _, o := range []struct {
 		on   bool
 		word string
-	}{{r.Coordinated, "COORDINATED"}, {r.Force, "FORCE"}, {r.AcceptLoss, "ACCEPT-DATA-LOSS"}, {r.TakeOver, "TAKEOVER"}} {
+	}{{r.Coordinated, "COORDINATED"}, {r.Force, "FORCE"}, {r.AcceptLoss, "ACCEPT-DATA-LOSS"}, {r.TakeOver, "TAKEOVER"},
+		{r.SiteStopped, "OLD-SITE-STOPPED"}} {
 		if o.on {
 			args = append(args, o.word)
 		}

@@ -122,7 +122,7 @@ func MasterOptionNames() []string {
 	return strings.Fields(`quorum down-after-milliseconds failover-timeout parallel-syncs master-reboot-down-after-period
 		crash-down-after-milliseconds fast-detection silent-down-after-milliseconds disk-down-after-milliseconds failover-min-interval
 		empty-master-guard prefer-zones exclude-zones only-zones min-ack-replicas ack-patience-milliseconds
-		no-loss-reads no-loss-prefer no-loss-other-zone no-loss`)
+		no-loss-reads no-loss-prefer no-loss-other-zone no-loss distant-zones`)
 }
 
 // IsMasterOption reports whether name is one of [MasterOptionNames]. Only no-loss is also a setting of data servers.

@@ -33,6 +33,8 @@ type Standing struct {
 	Unsynced int64 `json:"-"`
 	// Lagging lists the replicas outside the in-sync set that are far behind, and that writes do not wait for.
 	Lagging []Copy `json:",omitzero"`
+	// Sites is the master's [Sites]. It is empty if the server has no zone, or does not support distant-zones.
+	Sites string `json:",omitzero"`
 }
 
 // FileNoLossMarker names the file with a server's copy ID in [Server.FileFaults].
@@ -85,6 +87,8 @@ func (n *Standing) parse(f Field) {
 		n.Recovered, n.Fenced = true, value == "fenced"
 	case "noloss_waivable":
 		n.Waivable = value == "1"
+	case "noloss_sites":
+		n.Sites = value
 	case "noloss_set":
 		n.Set = parseCopies(value)
 	case "noloss_min_copies":

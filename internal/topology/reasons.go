@@ -73,6 +73,8 @@ func (s *Server) WhyNoCopy() string {
 		return "it lacks acknowledged writes"
 	case CopySlow:
 		return "its disk is much slower than the others, and would delay every write"
+	case CopyStandby:
+		return "it is an asynchronous standby"
 	case CopyLost:
 		return "it may have lost acknowledged writes in a restart"
 	case CopyUnavailable:

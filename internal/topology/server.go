@@ -51,6 +51,8 @@ type Server struct {
 	// Lag is how long a replica has lacked writes of its master, at least. It is valid if LagKnown is set.
 	Lag      time.Duration
 	LagKnown bool
+	// Async is set for a replica in the standby site of distant-zones.
+	Async bool `json:",omitzero"`
 	// Asked is set if a tool queried the server directly. Refusal is the error, if that query failed.
 	Asked   bool
 	Refusal string
@@ -65,6 +67,7 @@ const (
 	CopyPending      = "pending" // it has not entered no-loss mode yet
 	CopyBehind       = "behind"  // it lacks acknowledged writes
 	CopySlow         = "slow"    // its disk is much slower than those of the in-sync set
+	CopyStandby      = "standby" // it is in the standby site of distant-zones
 	CopyLost         = "lost"    // it may have lost acknowledged writes in a restart
 )
 
@@ -107,7 +110,7 @@ func (s *Server) Available() bool { return s.Up && !s.Down }
 func (s *Server) Replied() bool { return s.Asked && s.Refusal == "" }
 
 // Standby reports whether s is a replica that only an operator can promote because of its zone.
-func (s *Server) Standby() bool { return s.Unfit == UnfitZone }
+func (s *Server) Standby() bool { return s.Unfit == UnfitZone || s.Async }
 
 // RolledBack reports whether a master restarted with older data, or with none.
 func (s *Server) RolledBack() bool { return s.Trouble == "stale" || s.Trouble == "empty" }

@@ -5,12 +5,15 @@ import (
 	"strings"
 )
 
-// ZoneRules holds a master's prefer-zones, exclude-zones and only-zones settings. Each is a
-// comma-separated list.
+// ZoneRules holds a master's prefer-zones, exclude-zones, only-zones and distant-zones settings. Each
+// is a comma-separated list.
 type ZoneRules struct {
 	Prefer  string `json:"prefer,omitempty"`
 	Exclude string `json:"exclude,omitempty"`
 	Only    string `json:"only,omitempty"`
+	Distant string `json:"distant,omitempty"`
+	// DistantActive is set if Distant is the active site, and the other zones are the standby.
+	DistantActive bool `json:"distant_active,omitempty"`
 }
 
 // SplitZones returns the zones in a comma-separated list.
@@ -27,8 +30,14 @@ func SplitZones(list string) []string {
 
 // Allows reports whether the sentinels may choose a master in zone, which is "" for a server without one.
 func (r ZoneRules) Allows(zone string) bool {
+	if r.Distant != "" {
+		return slices.Contains(SplitZones(r.Distant), zone) == r.DistantActive
+	}
 	return !slices.Contains(SplitZones(r.Exclude), zone) && (r.Only == "" || slices.Contains(SplitZones(r.Only), zone))
 }
+
+// IsAsync reports whether zone is in the standby site of distant-zones.
+func (r ZoneRules) IsAsync(zone string) bool { return r.Distant != "" && zone != "" && !r.Allows(zone) }
 
 // Rank returns the position of zone among the preferred zones. All other zones share the last rank.
 func (r ZoneRules) Rank(zone string) int {

@@ -16,7 +16,7 @@ const unconditionalDirectives = `myid current-epoch announce-ip announce-port se
 	cluster-secret-env strict-discovery witness http-port rewrite-config monitor config-epoch leader-epoch known-replica known-slave
 	known-sentinel auth-pass auth-pass-file auth-pass-env down-after-milliseconds failover-timeout parallel-syncs
 	notification-script client-reconfig-script pre-failover-script master-reboot-down-after-period
-	primary-reboot-down-after-period failover-min-interval empty-master-guard no-loss prefer-zones exclude-zones only-zones`
+	primary-reboot-down-after-period failover-min-interval empty-master-guard no-loss prefer-zones exclude-zones only-zones distant-zones`
 
 func TestEveryDirectiveIsClassified(t *testing.T) {
 	unconditional, conditional := strings.Fields(unconditionalDirectives), ignoreConditions()

@@ -89,6 +89,11 @@ func NewConf(path string, ds []conf.Directive) (*Conf, error) {
 			return nil, err
 		}
 	}
+	for _, m := range c.Config.Initial.Masters {
+		if why := m.SiteConflict(nil); why != "" {
+			return nil, c.monitors[m.Name].Errorf("%s", why)
+		}
+	}
 	c.Idle = c.ignoredLines(ds)
 	return c, nil
 }

@@ -20,7 +20,7 @@ type metrics struct {
 	failovers, steps, finding, text, affected               web.Metric
 	health, latency, connectTime, port                      web.Metric
 	fast, silentWait, falseVerdicts, verdict                web.Metric
-	lostBytes, unknownLosses                                web.Metric
+	lostBytes, unknownLosses, standbyLag                    web.Metric
 	backupTaken, backupPoint, backupEvery                   web.Metric
 	backupFailed, backupStale                               web.Metric
 	hasQuorum, leading, term, commit, contact               web.Metric
@@ -60,6 +60,9 @@ func newMetrics() metrics {
 		lagBytes: web.Gauge(p+"replica_lag_bytes", "Bytes of the replication stream that the replica has not acknowledged.",
 			"master", "replica"),
 		lagSeconds: web.Gauge(p+"replica_lag_seconds", "Lower bound on the replication lag in seconds.",
+			"master", "replica"),
+
+		standbyLag: web.Gauge(p+"standby_lag_seconds", "Lower bound on the lag of a distant standby in seconds, also while it is disconnected.",
 			"master", "replica"),
 
 		finding: web.Gauge(p+"finding", "1 for each problem this sentinel detects. The master label is empty for problems with the sentinels. docs/reference/findings.md lists the kinds.",
@@ -170,7 +173,9 @@ func (m *metrics) master(s *web.Samples, x *overview.Master) {
 		if r.LagBytes >= 0 { // negative means unknown
 			s.Put(m.lagBytes, float64(r.LagBytes), x.Name, r.Addr)
 		}
-		if r.LagSeconds >= 0 {
+		if r.LagSeconds >= 0 && r.Async {
+			s.Put(m.standbyLag, r.LagSeconds, x.Name, r.Addr)
+		} else if r.LagSeconds >= 0 {
 			s.Put(m.lagSeconds, r.LagSeconds, x.Name, r.Addr)
 		}
 	}

@@ -120,6 +120,9 @@ func (v View) replica(set *topology.Set, s *topology.Server) Replica {
 		out.Progress = reported.Progress().String()
 	}
 	out.LagBytes, out.LagSeconds = v.lag(set.Master.Entry.Node, &s.Entry)
+	if out.Async = s.Async; s.Async && s.LagKnown {
+		out.LagSeconds = s.Lag.Seconds()
+	}
 	return out
 }
 

@@ -126,6 +126,7 @@ type Replica struct {
 	Priority   int     `json:"priority"`
 	LagBytes   int64   `json:"lag_bytes"`
 	LagSeconds float64 `json:"lag_seconds"`
+	Async      bool    `json:"async,omitempty"` // it is in the standby site of distant-zones
 	// Unfit is the reason the replica is ineligible for promotion, or "".
 	Unfit    string `json:"unfit,omitempty"`
 	Next     bool   `json:"next"`     // the preferred promotion candidate

@@ -125,20 +125,20 @@ func noLossCommand(rs *monitor.ReplicaSet, subcommand string, args ...string) []
 
 // NoLossLead returns the command that makes n the active master of the current term.
 func NoLossLead(rs *monitor.ReplicaSet, n *monitor.Server) []string {
-	return append(noLossCommand(rs, "LEAD", n.Info.NoLoss.Copy), assignmentArgs(rs)...)
+	return append(noLossCommand(rs, "LEAD", n.Info.NoLoss.Copy), assignmentArgs(rs, n)...)
 }
 
 // NoLossSet returns the command that updates the master's in-sync set.
 func NoLossSet(rs *monitor.ReplicaSet) []string {
-	return append(noLossCommand(rs, "SET"), assignmentArgs(rs)...)
+	return append(noLossCommand(rs, "SET"), assignmentArgs(rs, rs.Master)...)
 }
 
 // NoLossOff returns the command that disables no-loss mode.
 func NoLossOff(rs *monitor.ReplicaSet) []string { return noLossCommand(rs, "OFF") }
 
 // assignmentArgs returns the arguments of NOLOSS LEAD and SET: the set version, the required replica
-// acknowledgments, the acknowledgment timeout, the read mode and the members.
-func assignmentArgs(rs *monitor.ReplicaSet) []string {
+// acknowledgments, the acknowledgment timeout, the read mode, the members and the sites.
+func assignmentArgs(rs *monitor.ReplicaSet, master *monitor.Server) []string {
 	s, set := rs.Agreed.Safety, rs.Settings()
 	minimum := 0
 	if s.Kept {
@@ -147,6 +147,9 @@ func assignmentArgs(rs *monitor.ReplicaSet) []string {
 	args := []string{strconv.FormatUint(s.Version, 10), strconv.Itoa(minimum), state.Milliseconds(set.Patience()), cmp.Or(set.Reads, state.ReadsConfirm)}
 	for _, c := range s.Set {
 		args = append(args, info.Copy{Addr: rs.Shown(c.Addr), ID: c.ID}.String())
+	}
+	if set.DistantZones != "" && master.Info.NoLoss.Sites != "" {
+		args = append(args, "SITES", rs.Agreed.Sites().String())
 	}
 	return args
 }

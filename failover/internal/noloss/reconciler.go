@@ -57,10 +57,11 @@ func New(rs *monitor.ReplicaSet, j *promotion.Judge, host Host) *Reconciler {
 
 // Reconcile sends the committed no-loss state to the servers and proposes the master's requested
 // in-sync set. Commands are fenced by term and version, so late or duplicate ones are harmless. It never
-// acts while a failover has yet to commit its new master. Followers only stand in for the Raft leader.
+// acts while a failover has yet to commit its new master, except to prepare a site switch.
+// Followers only stand in for the Raft leader.
 func (rc *Reconciler) Reconcile() {
 	switch {
-	case !rc.Replicated().Formed(), rc.ClaimBeforeSwitch() != nil:
+	case !rc.Replicated().Formed(), rc.ClaimBeforeSwitch() != nil && !rc.Agreed.JoinsSites():
 	case !rc.Raft().IsLeader:
 		rc.serveOverdueRemoval()
 	case rc.ForeignSupervised(rc.Master):
@@ -97,9 +98,11 @@ func (rc *Reconciler) reconcileMaster() {
 		rc.sendAssignment(n, false)
 		rc.sendTermToReplicas()
 	default:
-		if rc.hasCurrentRequest() {
+		if set := rc.withoutStandbys(); set != nil {
+			rc.proposeInSyncSet(set, whyStandby)
+		} else if rc.hasCurrentRequest() {
 			rc.proposeInSyncSet(noLoss.Wish, noLoss.Why)
-		} else if rc.zonesNowSuffice() {
+		} else if rc.zonesNowSuffice() || rc.sitesOutdated() {
 			rc.proposeInSyncSet(s.Set, "")
 		}
 		rc.sendTermToReplicas()
@@ -130,7 +133,7 @@ func (rc *Reconciler) hasCurrentRequest() bool {
 // proposeTerm proposes a new no-loss term for the master, if the promotion rule allows it. Otherwise the
 // master counts as down.
 func (rc *Reconciler) proposeTerm() {
-	if rc.judge.NewTerm() != promotion.Eligible {
+	if rc.judge.NewTerm() != promotion.Eligible || rc.ClaimBeforeSwitch() != nil {
 		return
 	}
 	above := rc.HighestTerm()

@@ -54,7 +54,7 @@ func (rc *Reconciler) Objection(s *state.Settings) string {
 	}
 	eligible, details := 0, ""
 	for _, n := range rc.Servers {
-		if !n.IsReplica() {
+		if !n.IsReplica() || rc.IsAsyncStandby(n) {
 			continue
 		}
 		if reason := rc.cannotSyncReason(n); reason != "" {

@@ -56,7 +56,8 @@ func (j *Judge) awaitingOffsets() bool {
 		dialing := !n.Up && n.Fault == monitor.FaultLost
 		reported := n.HasLiveInfo() && !n.InfoSentAt.Before(since)
 		awaitingInfo := n.Up && !reported
-		expected := n.IsReplica() && !n.SDown.Down && j.Now().Before(limit) && (dialing || awaitingInfo)
+		irrelevant := j.IsAsyncStandby(n) && j.LacksAckedWrites(n)
+		expected := n.IsReplica() && !irrelevant && !n.SDown.Down && j.Now().Before(limit) && (dialing || awaitingInfo)
 		if expected {
 			j.recheck(limit)
 		}

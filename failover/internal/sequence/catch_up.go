@@ -193,7 +193,7 @@ func (q *Sequence) handedOverElsewhere(c *state.Attempt) bool {
 
 // catchUpTimeout returns how long the target of c may take to catch up.
 func (q *Sequence) catchUpTimeout(c *state.Attempt) time.Duration {
-	if c.Timeout > 0 {
+	if c.Timeout > 0 && !q.Agreed.IsSiteSwitch(c.Wanted) { // that timeout applies before the pause
 		return min(c.Timeout, q.Settings().FailoverTimeout)
 	}
 	return min(MaxWritePause, q.Settings().FailoverTimeout)

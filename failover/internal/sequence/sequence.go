@@ -196,7 +196,7 @@ func (q *Sequence) MasterChanged() {
 func (q *Sequence) ClaimEnded(old *state.Attempt, cause state.Body) {
 	switch b := cause.(type) {
 	case state.Abort:
-		if b.Why != state.AbortMasterReturned {
+		if b.IsFailure() {
 			q.claiming.notBefore = q.Now().Add(retryDelay(q.Agreed.Failed, q.Settings()))
 		}
 		q.claiming.lackedReplica = b.Why == abortNoReplica

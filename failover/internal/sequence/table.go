@@ -59,8 +59,10 @@ var table = [...]transition{
 	{leading, nil, seq.renewLease, nil, proceed},
 	{leading, seq.isolated, nil, seq.reassign, resuming},
 
-	// Select the target (select.go).
+	// Select the target (select.go). A distant standby site first joins the in-sync set (sites.go).
 	{claimed, seq.masterReturned, nil, seq.abortForReturn, idle},
+	{claimed, seq.siteSwitchFailed, nil, seq.abortSiteSwitch, idle},
+	{claimed, seq.standbySiteBehind, nil, nil, stay},
 	{claimed, seq.offsetsMissing, seq.requestOffsets, nil, proceed},
 	{claimed, seq.awaitingOffsets, nil, nil, stay},
 	{claimed, seq.noEligibleReplica, nil, seq.abortWithoutReplica, idle},

@@ -336,7 +336,7 @@ func sampleBodies() []Body {
 		Takeover{Stand: s, To: "s2"}, Adopt{Name: "m", Old: addr1, Addr: addr2, ConfigEpoch: 4, Why: "foreign", Source: "x"},
 		LearnReplica{Name: "m", Addr: addr2, RunID: "r"},
 		Learn{Replicas: []LearnReplica{{Name: "m", Addr: addr2, RunID: "r"}}}, NewEpoch{Epoch: 9},
-		Refuse{Name: "m", Addr: addr1, Why: "w"}, Pause{Name: "m", For: time.Second}, Resume{Name: "m"}, Migrate{Name: "m", From: "v"}, Acknowledge{Name: "m"}, LostWrites{Name: "m", ID: 1, Addr: addr1, Bytes: 7},
+		Refuse{Name: "m", Addr: addr1, Why: "w"}, Pause{Name: "m", For: time.Second}, Resume{Name: "m"}, Migrate{Name: "m", From: "v"}, ActivateSite{Name: "m", Addr: addr1, Zone: "z"}, Acknowledge{Name: "m"}, LostWrites{Name: "m", ID: 1, Addr: addr1, Bytes: 7},
 		Discard{Name: "m", Addr: addr2, Bytes: 9},
 		desire("m", 1),
 		StartTerm{Name: "m", Copy: Copy{Addr: addr1, ID: "aa"}, Term: 1, Above: 3},

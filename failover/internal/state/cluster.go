@@ -133,6 +133,8 @@ func (b ClusterBegin) apply(a *Agreed, _ Command) Result {
 		return Result{Reason: Outdated}
 	case m.Claim != nil:
 		return Result{Reason: Claimed}
+	case m.Settings.DistantZones != "":
+		return Result{Reason: BadValue, Text: NoSitesWithShards}
 	case b.Change%2 == 0 || b.Change > maxChanges:
 		return Result{Reason: BadValue, Text: "change"}
 	}

@@ -43,7 +43,7 @@ var commands = []decoder{
 	decoderOf[ClusterLeave](), decoderOf[Confirm](), decoderOf[Progress](),
 	decoderOf[Inherit](), decoderOf[ReclaimNoLoss](), decoderOf[ReclaimShards](), decoderOf[Discard](), decoderOf[Desire](),
 	decoderOf[Acknowledge](),
-	decoderOf[Migrate](),
+	decoderOf[Migrate](), decoderOf[ActivateSite](),
 }
 
 // envelopeVersion must be incremented when older versions must not apply new entries. Adding a command

@@ -233,6 +233,12 @@ type Abort struct {
 // AbortMasterReturned is the Abort.Why of a failover that has become unnecessary. It does not count as a failure.
 const AbortMasterReturned = "master-returned"
 
+// AbortStandbyBehind is the Abort.Why of a site switch that ended before the standby site had caught up.
+const AbortStandbyBehind = "standby-behind"
+
+// IsFailure reports whether the abort delays the next automatic failover.
+func (b Abort) IsFailure() bool { return b.Why != AbortMasterReturned && b.Why != AbortStandbyBehind }
+
 func (Abort) kind() string { return "abort" }
 
 func (b Abort) apply(a *Agreed, e Command) Result {
@@ -242,7 +248,7 @@ func (b Abort) apply(a *Agreed, e Command) Result {
 	}
 	m.abandon(m.Claim.Target)
 	a.fenceTarget(m)
-	if b.Why != AbortMasterReturned {
+	if b.IsFailure() {
 		m.Failed++
 	}
 	if b.Candidates != nil {

@@ -218,6 +218,9 @@ func (b Set) apply(a *Agreed, _ Command) Result {
 	if m == nil {
 		return Result{Reason: NoSuchMaster}
 	}
+	if why := m.SiteConflict(b.Edits); why != "" {
+		return Result{Reason: BadValue, Text: why}
+	}
 	if b.NoLoss != nil {
 		m.Settings.resetNoLossOptions(b.NoLoss)
 	}
@@ -225,6 +228,7 @@ func (b Set) apply(a *Agreed, _ Command) Result {
 		if err := m.Settings.Set(e); err != nil {
 			return Result{Reason: BadValue, Text: err.Error()}
 		}
+		m.Settings.DistantActive = m.Settings.DistantActive && m.Settings.DistantZones != ""
 		m.applyNoLossEdit(e, b.NoLoss)
 		m.Edited = true
 	}

@@ -60,6 +60,10 @@ type Settings struct {
 	PreferZones  string `json:"prefer_zones,omitempty"`
 	ExcludeZones string `json:"exclude_zones,omitempty"`
 	OnlyZones    string `json:"only_zones,omitempty"`
+	// DistantZones lists the zones of a second site. The site without the master is an asynchronous standby.
+	DistantZones string `json:"distant_zones,omitempty"`
+	// DistantActive is set while the master is in DistantZones. It is no directive, so no file can undo a site switch.
+	DistantActive bool `json:"distant_active,omitempty"`
 
 	// NoLoss enables no-loss mode (synchronous replication). The following fields apply only in that
 	// mode.
@@ -194,6 +198,7 @@ func newOptions() []option {
 		zoneOption("prefer-zones", func(s *Settings) *string { return &s.PreferZones }),
 		zoneOption("exclude-zones", func(s *Settings) *string { return &s.ExcludeZones }),
 		zoneOption("only-zones", func(s *Settings) *string { return &s.OnlyZones }),
+		zoneOption("distant-zones", func(s *Settings) *string { return &s.DistantZones }),
 		{"min-ack-replicas", 1, setMinAckReplicas,
 			func(s *Settings) string { return strconv.Itoa(s.Copies() - 1) }, strconv.Itoa(DefaultMinAckReplicas)},
 		{"ack-patience-milliseconds", 1,
@@ -279,7 +284,7 @@ func validValues(option string) string {
 	switch strings.ToLower(option) {
 	case "no-loss", "no-loss-other-zone":
 		return "yes or no"
-	case "prefer-zones", "exclude-zones", "only-zones":
+	case "prefer-zones", "exclude-zones", "only-zones", "distant-zones":
 		return "zone names separated by commas, or an empty string"
 	case "min-ack-replicas":
 		return fmt.Sprintf("a number of replicas from 1 to %d", maxInSync-1)

@@ -33,7 +33,7 @@ func zoneOption(name string, field func(s *Settings) *string) option {
 // ConcernsZones reports whether an option of [Settings.Set] refers to zones.
 func ConcernsZones(option string) bool {
 	switch strings.ToLower(option) {
-	case "prefer-zones", "exclude-zones", "only-zones", "no-loss-other-zone":
+	case "prefer-zones", "exclude-zones", "only-zones", "distant-zones", "no-loss-other-zone":
 		return true
 	}
 	return false
@@ -41,12 +41,13 @@ func ConcernsZones(option string) bool {
 
 // UsesZones reports whether any zone option is set.
 func (s *Settings) UsesZones() bool {
-	return s.PreferZones != "" || s.ExcludeZones != "" || s.OnlyZones != "" || s.OtherZone
+	return s.PreferZones != "" || s.ExcludeZones != "" || s.OnlyZones != "" || s.DistantZones != "" || s.OtherZone
 }
 
 // ZoneRules returns the zone options that apply to promotion.
 func (s *Settings) ZoneRules() topology.ZoneRules {
-	return topology.ZoneRules{Prefer: s.PreferZones, Exclude: s.ExcludeZones, Only: s.OnlyZones}
+	return topology.ZoneRules{Prefer: s.PreferZones, Exclude: s.ExcludeZones, Only: s.OnlyZones,
+		Distant: s.DistantZones, DistantActive: s.DistantActive}
 }
 
 // ActivateZone returns the edits after which the sentinels may promote in zone: none, or those that swap
@@ -54,7 +55,7 @@ func (s *Settings) ZoneRules() topology.ZoneRules {
 func (s *Settings) ActivateZone(zone string) (edits []Edit, ok bool) {
 	rules := s.ZoneRules()
 	switch {
-	case zone == "" || rules.Allows(zone):
+	case zone == "" || rules.Allows(zone) || rules.Distant != "":
 		return nil, true
 	case rules.Exclude != "" && rules.Only != "":
 		return nil, false
@@ -65,6 +66,9 @@ func (s *Settings) ActivateZone(zone string) (edits []Edit, ok bool) {
 
 // activateZone makes the site of zone the active one, when a failover to that zone commits.
 func (m *Master) activateZone(zone string) {
+	if m.Settings.ZoneRules().IsAsync(zone) {
+		m.Settings.DistantActive, m.Edited = !m.Settings.DistantActive, true
+	}
 	edits, _ := m.Settings.ActivateZone(zone) // checked before the failover began
 	for _, e := range edits {
 		_ = m.Settings.Set(e) // each value is already a valid list

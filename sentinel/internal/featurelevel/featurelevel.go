@@ -4,6 +4,7 @@ package featurelevel
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/vedette-ha/vedette/failover"
 )
@@ -31,13 +32,15 @@ const (
 	Migration   = 11 // adds the command failover.Migrate
 	// Consistency adds no-loss-prefer consistency, which changes how entries about the in-sync set apply.
 	Consistency = 12
-	Current     = Consistency
+	// Sites adds distant-zones, and the command that records the active site.
+	Sites   = 13
+	Current = Sites
 )
 
 // Required returns the level that a sentinel must support to join a cluster with the state a.
 func Required(a *failover.Agreed) int {
-	if UsesConsistency(a) {
-		return Consistency
+	if level := ToReplay(a); level > 0 {
+		return level
 	}
 	var noLoss, zones bool
 	for i := range a.Masters {
@@ -60,13 +63,27 @@ func Required(a *failover.Agreed) int {
 	return 0
 }
 
-// UsesConsistency reports whether a master has no-loss-prefer consistency. Once none has, a snapshot must replace
-// the Raft log, because an older version would replay its entries to another in-sync set.
-func UsesConsistency(a *failover.Agreed) bool {
+// ToReplay returns the level of the newest setting in use that changes how entries apply, or 0. When it drops, a
+// snapshot must replace the Raft log, because an older version would replay its entries to another state.
+func ToReplay(a *failover.Agreed) (level int) {
 	for i := range a.Masters {
-		if a.Masters[i].Settings.PreferConsistency {
-			return true
+		switch s := &a.Masters[i].Settings; {
+		case s.DistantZones != "":
+			return Sites
+		case s.PreferConsistency:
+			level = Consistency
 		}
+	}
+	return level
+}
+
+// namesSites reports whether b has a value for distant-zones.
+func namesSites(b failover.Body) bool {
+	switch b := b.(type) {
+	case failover.Monitor:
+		return b.Settings.DistantZones != ""
+	case failover.Set:
+		return slices.ContainsFunc(b.Edits, func(e failover.Edit) bool { return strings.EqualFold(e.Option, "distant-zones") })
 	}
 	return false
 }
@@ -103,6 +120,9 @@ func (g *Gate) UnsupportedReason(c failover.Command) string {
 	}
 	if enablesConsistency(c.Body) && !g.mayUse(Consistency) {
 		return "the sentinel at " + g.MemberBelow(Consistency) + " does not support no-loss-prefer consistency, or has not responded yet: upgrade all sentinels first"
+	}
+	if namesSites(c.Body) && !g.mayUse(Sites) {
+		return "the sentinel at " + g.MemberBelow(Sites) + " does not support distant-zones, or has not responded yet: upgrade all sentinels first"
 	}
 	switch c.Body.(type) {
 	case failover.Desire:

@@ -108,10 +108,10 @@ func (r *State) apply(index uint64, entry []byte) any {
 		return failover.Result{Reason: failover.UnknownCommand, Text: err.Error()}
 	}
 	r.mu.Lock()
-	usedConsistency := featurelevel.UsesConsistency(r.agreed)
+	replayLevel := featurelevel.ToReplay(r.agreed)
 	result := r.agreed.Apply(index, c)
 	r.history.record(r.agreed, false)
-	if failover.CarriesOver(c.Body) || usedConsistency && !featurelevel.UsesConsistency(r.agreed) {
+	if failover.CarriesOver(c.Body) || featurelevel.ToReplay(r.agreed) < replayLevel {
 		r.uncompacted.Store(index)
 		r.notify()
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/vedette-ha/vedette/internal/info"
 	"github.com/vedette-ha/vedette/replication"
 	"github.com/vedette-ha/vedette/server/config"
 	"github.com/vedette-ha/vedette/server/internal/noloss"
@@ -46,6 +47,7 @@ func Config(c *config.Config) replication.Config {
 		MasterFormer: c.MasterAuthFormer,
 		AnnounceIP:   ip,
 		AnnouncePort: port,
+		Zone:         info.ZoneIDOf(c.AvailabilityZone),
 		Dir:          c.Dir,
 		Priority:     c.ReplicaPriority,
 		ReadOnly:     c.ReplicaReadOnly,

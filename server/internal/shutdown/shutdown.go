@@ -207,11 +207,11 @@ const (
 )
 
 // replicasHave reports whether every replica has acknowledged the given offset. If some are in the in-sync set, the
-// others do not count.
+// others do not count. A distant standby never does.
 func (s *Sequence) replicasHave(at replication.Offset) bool {
 	replicas := s.repl.AwaitedReplicas()
 	if len(replicas) == 0 {
-		replicas = s.repl.Replicas()
+		replicas = slices.DeleteFunc(slices.Clone(s.repl.Replicas()), (*replication.Replica).IsStandby)
 	}
 	return !slices.ContainsFunc(replicas, func(r *replication.Replica) bool { return !r.Acked(at, false) })
 }

@@ -13,6 +13,7 @@ func invariants() []modelcheck.Property[state] {
 		{Name: "MasterAwaitsMembers", Holds: masterAwaitsMembers},
 		{Name: "LoneMasterIsCurrent", Holds: loneMasterIsCurrent},
 		{Name: "OneMasterPerTerm", Holds: oneMasterPerTerm},
+		{Name: "StandbyDelaysNoClient", Holds: standbyDelaysNoClient},
 	}
 }
 
@@ -35,8 +36,8 @@ func masterAwaitsMembers(s state) bool {
 
 // A master that waits for no replica, and so cannot be fenced, has every acknowledged write.
 func loneMasterIsCurrent(s state) bool {
-	for _, n := range s.servers {
-		if n.active.members().size() == 1 && !n.data.contains(s.acknowledged) {
+	for i, n := range s.servers {
+		if !s.givenUp(id(i)) && n.active.members().size() == 1 && !n.data.contains(s.acknowledged) {
 			return false
 		}
 	}
@@ -77,4 +78,8 @@ const (
 	keepDivergedTail      bug = "continue the stream after diverging"
 	readAloneWhileJoining bug = "read without confirmation while the only replica is proposed"
 	keepCopyID            bug = "keep the copy ID after losing data"
+	admitStandby          bug = "wait for a standby without a site switch"
+	switchBeforeJoin      bug = "switch to a standby that has not joined the in-sync set"
+	evictOnMaster         bug = "stop waiting for the other site without a Raft entry"
+	forceInSameTerm       bug = "promote the standby site in the term of the lost one"
 )

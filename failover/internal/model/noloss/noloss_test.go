@@ -24,6 +24,8 @@ func TestModel(t *testing.T) {
 		spec{Writes: 1, Failovers: 1, Proposals: 1, Restarts: 1, Resyncs: 1, Durable: true},
 		spec{Witness: true, Writes: 2, Failovers: 2, Proposals: 2, Reads: true},
 		spec{Witness: true, Writes: 2, Failovers: 1, Proposals: 2, Restarts: 1, Crashes: 1, Durable: true},
+		spec{Standby: true, Writes: 1, Failovers: 1, Proposals: 2},
+		spec{Standby: true, Writes: 2, Failovers: 1, Proposals: 1},
 	)
 }
 
@@ -36,6 +38,7 @@ func TestLargeModel(t *testing.T) {
 		spec{Writes: 2, Failovers: 1, Proposals: 2, Crashes: 1},
 		spec{Writes: 2, Failovers: 1, Proposals: 2, Restarts: 1, Durable: true},
 		spec{Witness: true, Writes: 2, Failovers: 2, Proposals: 3, Restarts: 1, Durable: true},
+		spec{Standby: true, Writes: 1, Failovers: 2, Proposals: 1, Durable: true},
 	)
 }
 
@@ -63,6 +66,10 @@ func TestSeededBugs(t *testing.T) {
 		{spec{Bug: keepDivergedTail, Writes: 2, Failovers: 1}, "MembersHaveAckedWrites"},
 		{spec{Bug: promoteAnyReplica, Witness: true, Writes: 1, Failovers: 1, Proposals: 1}, "MembersHaveAckedWrites"},
 		{spec{Bug: readAloneWhileJoining, Witness: true, Writes: 1, Failovers: 1, Proposals: 2, Reads: true}, "FreshReads"},
+		{spec{Bug: admitStandby, Standby: true, Proposals: 1}, "StandbyDelaysNoClient"},
+		{spec{Bug: switchBeforeJoin, Standby: true, Writes: 1, Failovers: 1}, "MembersHaveAckedWrites"},
+		{spec{Bug: evictOnMaster, Standby: true, Proposals: 1}, "MasterAwaitsMembers"},
+		{spec{Bug: forceInSameTerm, Standby: true, Writes: 1, Failovers: 1}, "MembersHaveAckedWrites"},
 		{spec{Bug: keepCopyID, Writes: 1, Crashes: 1}, "MembersHaveAckedWrites"},
 	} {
 		t.Run(string(tt.Bug), func(t *testing.T) { tt.model().Expect(t, tt.violates) })

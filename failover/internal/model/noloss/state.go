@@ -6,7 +6,7 @@
 // false alarms, frozen sentinels and delayed packets. Any step may be delayed forever, which covers
 // partitions and frozen servers.
 //
-// Reading order: state.go, steps.go, key_reads.go, invariants.go.
+// Reading order: state.go, steps.go, key_reads.go, sites.go, invariants.go.
 package noloss
 
 import (
@@ -31,12 +31,14 @@ type spec struct {
 	Durable bool
 	// Witness is two data servers with no-loss-prefer consistency.
 	Witness bool
+	// Standby puts C in a second site (distant-zones), with no-loss-prefer consistency.
+	Standby bool
 	Bug     bug
 }
 
 // minInSync returns the minimum size of the in-sync set with min-ack-replicas 1.
 func (c spec) minInSync() int {
-	if c.Witness {
+	if c.Witness || c.Standby {
 		return 1
 	}
 	return 2
@@ -57,6 +59,8 @@ type state struct {
 	entries uint8
 	// proposals are on their way from a master to the Raft log. Each stays in flight forever.
 	proposals [3]assignment
+
+	sites sites
 
 	// The number of steps taken, for the bounds in spec.
 	writes, proposed, crashes, restarts, resyncs uint8
@@ -121,7 +125,10 @@ func (c spec) model() modelcheck.Model[state] {
 	for i := range c.servers() {
 		all |= copyID(i, 0)
 	}
-	s := state{entries: 1}
+	if c.Standby {
+		all &^= copiesOf(distant)
+	}
+	s := state{entries: 1, sites: sites{two: c.Standby}}
 	s.raft[0] = assignment{term: 1, master: copyID(0, 0), set: all}
 	s.servers[0] = server{highestTerm: 1, replicaOf: none, active: activeMaster{term: 1, committed: all}}
 	for r := id(1); r < c.servers(); r++ {

@@ -11,6 +11,7 @@ type successors = modelcheck.Next[state]
 // Each step is a condition, and a method that returns the next state.
 func (c spec) steps(s state, next *successors) {
 	c.raftSteps(&s, next)
+	c.siteSteps(&s, next)
 	for i := range c.servers() {
 		if n := &s.servers[i]; n.leads() {
 			c.writeSteps(&s, i, next)
@@ -40,7 +41,7 @@ func (c spec) raftSteps(s *state, next *successors) {
 	}
 	for i := range c.servers() {
 		target := s.copyOf(i)
-		if !now.set.has(target) && c.Bug != promoteAnyReplica {
+		if !now.set.has(target) && c.Bug != promoteAnyReplica && !(c.Bug == switchBeforeJoin && s.sites.switching && i == distant) {
 			continue
 		}
 		a := assignment{term: now.term + 1, master: target, set: now.set | target}
@@ -161,6 +162,9 @@ func (c spec) ackedByAll(s *state, i id) uint8 {
 
 func (s state) confirm(i id, offset uint8) state {
 	s.servers[i].active.confirmed = offset
+	if s.givenUp(i) {
+		return s
+	}
 	return s.reply(s.servers[i].data.upTo(offset))
 }
 
@@ -210,7 +214,10 @@ func (s state) executeRead(i id) state {
 func (s state) replyToRead(i id) state {
 	n := &s.servers[i]
 	r := n.active.read
-	n.active.read, s.staleRead = read{}, s.staleRead || r.stale
+	if n.active.read = (read{}); s.givenUp(i) {
+		return s
+	}
+	s.staleRead = s.staleRead || r.stale
 	return s.reply(n.data.upTo(r.offset))
 }
 
@@ -229,7 +236,9 @@ func (c spec) membershipSteps(s *state, i id, next *successors) {
 		switch {
 		case l.copyID == 0:
 		case !m.members().has(l.copyID):
-			next.Step(s.admit(i, r), "%v starts to wait for %v", i, r)
+			if !s.sites.keepsOut(i, r) || c.Bug == admitStandby {
+				next.Step(s.admit(i, r), "%v starts to wait for %v", i, r)
+			}
 		case m.joining.has(l.copyID) && (l.acked >= l.joinOffset || c.Bug == joinBeforeCatchUp):
 			next.Step(s.propose(i, m.committed&^copiesOf(r)|l.copyID), "%v proposes to add %v", i, l.copyID)
 		}
