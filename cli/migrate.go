@@ -110,6 +110,7 @@ Exit status: 0 no blockers, 1 blockers, 2 the check failed, 3 no blockers but a 
 not be checked.`,
 		Flags: migrateFlags(
 			&cli.StringFlag{Name: "to", Value: "vedette", Usage: "the `TARGET` of the migration"},
+			switchFlag("sharded", "the target has shards: name other databases, and sample cross-slot commands with MONITOR"),
 			&cli.UintFlag{Name: "max-keys", Usage: "stop after about `N` keys; 0 reads all"},
 		),
 		Action: func(c *cli.Context) error { return migrateCheck(c, std) },
@@ -127,7 +128,7 @@ func migrateCheck(c *cli.Context, std Streams) error {
 	}
 	show, end := migrateProgress(c, std)
 	r, err := migration.Check(c.Context, endpoints[0],
-		migration.CheckOptions{Target: target, Rate: int(c.Uint("rate")), MaxKeys: int64(c.Uint("max-keys")), Progress: show})
+		migration.CheckOptions{Target: target, Sharded: c.Bool("sharded"), Rate: int(c.Uint("rate")), MaxKeys: int64(c.Uint("max-keys")), Progress: show})
 	if end(); err != nil {
 		return err
 	}

@@ -56,7 +56,9 @@ func describeProgress(s *importer.State) string {
 
 func describePlan(p *importer.Plan) []string {
 	lines := []string{fmt.Sprintf("Source: %s (%s)", strings.TrimSpace(p.Source+" "+p.MasterName), p.Product)}
-	if p.Cluster() {
+	if p.TargetShards > 0 && !p.Cluster() {
+		lines = append(lines, "The target has shards, and the source has none: applications need a cluster client.")
+	} else if p.TargetShards == 0 && p.Cluster() {
 		lines = append(lines, "The source is a Redis Cluster, and the target is not: clients in cluster mode must be reconfigured.")
 	}
 	for _, limit := range [][2]string{{"Writes to the source must stop: ", p.NoStream}, {"The source cannot be fenced durably: ", p.NoFence}, {"Rollback is impossible: ", p.NoWayBack}} {

@@ -26,7 +26,7 @@ import (
 )
 
 const migrateRunDescription = `SOURCE is the HOST:PORT of a Redis or Valkey master, of one of its sentinels, or of any node of a
-Redis Cluster, whose shards are merged. The target is the deployment of your profile or --sentinel,
+Redis Cluster. The target is the deployment of your profile or --sentinel, with or without shards,
 in no-loss mode. The command checks compatibility, closes the target to writes, copies, verifies,
 and follows the source until the cutover. It then makes the source follow the target, if it can,
 until rollback or finish. Run it again to resume.
@@ -128,7 +128,7 @@ func driverCommand(std Streams, c cli.Command, act func(*cli.Context, *importer.
 		settings.reloadCredentials(&a)
 		d.Target = admin.Open(a)
 		defer d.Target.Close()
-		switch d.Name, err = d.Target.MasterName(c.Context); {
+		switch err = d.Resolve(c.Context); {
 		case c.Bool("force") && !errors.As(err, new(admin.AmbiguousError)):
 			return forceRollback(c, std, d)
 		case err != nil:

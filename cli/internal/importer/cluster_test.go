@@ -77,7 +77,7 @@ func TestMergeSnapshots(t *testing.T) {
 			all, files = append(all, shard{conn: &conn{}, slots: slotsOf(tag)}), append(files, &file)
 		}
 		var merged bytes.Buffer
-		if err := mergeSnapshots(&merged, all, files, func(error) {}); errors.As(err, new(staleCopy)) != stray || err != nil && !stray {
+		if err := mergeSnapshots([]io.Writer{&merged}, targets{{}}, all, files, func(error) {}); errors.As(err, new(staleCopy)) != stray || err != nil && !stray {
 			t.Fatalf("seed %d: %v", seed, err)
 		} else if stray {
 			continue

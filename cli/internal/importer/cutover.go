@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -21,8 +20,10 @@ const freezeMS = 5000
 
 // cutOver fences the source, drains its stream, and opens the target.
 func (f *follower) cutOver(ctx context.Context, s *State) error {
-	if err := f.checkTarget(ctx); err != nil {
-		return err
+	for _, t := range f.targets {
+		if err := f.checkTarget(ctx, t.set); err != nil {
+			return err
+		}
 	}
 	reason, err := f.objection(ctx, s)
 	if err == nil && reason == "" {
@@ -120,12 +121,13 @@ func (f *follower) objection(ctx context.Context, s *State) (string, error) {
 			return "", err
 		}
 	}
-	c, _, err := f.dialTarget(ctx)
+	all, err := f.dialTargets(ctx)
 	if err != nil {
 		return "", err
 	}
-	defer c.close()
-	if reason, err := f.reviewMemory(ctx, "target", c, f.shards[0].conn); err != nil || reason != "" {
+	defer all.shards().close()
+	fullest := slices.MaxFunc(all, func(a, b *target) int { return cmp.Compare(a.fields.countedMemory(), b.fields.countedMemory()) })
+	if reason, err := f.reviewMemory(ctx, "target", fullest.conn, f.shards[0].conn); err != nil || reason != "" {
 		return reason, err
 	}
 	if difference, err := f.shards.disagreement(); err != nil || difference != "" {
@@ -173,18 +175,17 @@ func (f *follower) planFence(ctx context.Context, s *State) (*Fence, error) {
 			return nil, fmt.Errorf("%s is ignored, or is no longer the source's master", addr)
 		}
 	}
-	target, _, err := f.dialTarget(ctx)
+	all, err := f.dialTargets(ctx)
 	if err != nil {
 		return nil, err
 	}
-	own, err := target.info()
-	fence.TargetServers = append(slices.Sorted(maps.Keys(own.replicas())), target.addr)
-	return fence, err
+	fence.TargetServers = all.servers()
+	return fence, nil
 }
 
 // checkTarget returns an error unless the target can acknowledge writes in no-loss mode.
-func (d *Driver) checkTarget(ctx context.Context) error {
-	v, err := d.Target.Any(ctx, "SENTINEL", "MASTER", d.Name)
+func (d *Driver) checkTarget(ctx context.Context, set string) error {
+	v, err := d.Target.Any(ctx, "SENTINEL", "MASTER", set)
 	if state := field(v, "no-loss-state"); err == nil && state != "safe" && state != "degraded" {
 		err = fmt.Errorf("the target's no-loss-state is %q: see vedette status", state)
 	}
@@ -257,12 +258,14 @@ func (f *follower) drain(ctx context.Context, streams bool) (difference string, 
 	if err := f.catchUp(ctx, streams); err != nil {
 		return "", err
 	}
-	c, _, err := f.dialTarget(ctx)
+	all, err := f.dialTargets(ctx)
 	if err != nil {
 		return "", err
+	} else if all.layout() != f.targetLayout {
+		return "slots of the target have moved", nil
 	}
 	// The source can only lose keys now, by expiry. It is counted last, so it must never have more than the target.
-	copied, err := shards{{conn: c}}.countKeys()
+	copied, err := all.shards().countKeys()
 	keys, sourceErr := f.shards.countKeys()
 	switch err = cmp.Or(err, sourceErr); {
 	case err != nil || keys == copied || keys < copied && !(frozen && streams):
@@ -287,16 +290,16 @@ func (all shards) countKeys() (int64, error) {
 
 // resumeOpening opens the target, unless that is still closed and the source has taken its writes back meanwhile.
 func (d *Driver) resumeOpening(ctx context.Context, s *State) error {
-	target, marker, err := d.dialTarget(ctx)
+	all, err := d.dialTargets(ctx)
 	if err != nil {
 		return err
 	}
 	var unfenced atomic.Pointer[string]
-	if copied, _ := target.info(); marker != "" && s.Fence != nil {
+	if !slices.ContainsFunc(all, (*target).isOpen) && s.Fence != nil {
 		_ = d.eachServer(ctx, s, nil, func(c *conn) error { // the target has all the data of a source that is down
 			now, _ := c.census()
 			fenced, err := isFenced(c)
-			if err == nil && !fenced && now["role"] == "master" && !s.Fence.lostData(now, copied) {
+			if err == nil && !fenced && now["role"] == "master" && !s.Fence.lostData(now, all.shards().keys()) {
 				unfenced.Store(&c.addr)
 			}
 			return nil
@@ -305,9 +308,9 @@ func (d *Driver) resumeOpening(ctx context.Context, s *State) error {
 	if unfenced.Load() == nil {
 		return d.open(ctx, s, time.Time{})
 	}
-	if err := d.claimIfAllowed(ctx, target); err != nil {
+	if err := all.each(func(_ int, t *target) error { return d.claimIfAllowed(ctx, t.conn) }); err != nil {
 		return err
-	} else if _, err := target.do("DATASET", "IMPORT", marker, s.ID+" copying"); err != nil { // so that a delayed opening fails
+	} else if err := all.each(func(_ int, t *target) error { return t.setMarker(s.ID + " copying") }); err != nil { // so that a delayed opening fails
 		return err
 	} else if err := d.advance(ctx, s, cutover.Fencing, func(s *State) { s.Verified = nil }); err != nil {
 		return err
@@ -317,8 +320,8 @@ func (d *Driver) resumeOpening(ctx context.Context, s *State) error {
 }
 
 // lostData reports whether a master of the source has less than half its share of the target's keys.
-func (f *Fence) lostData(master, target fields) bool {
-	return 2*master.keys()*int64(max(f.Shards, 1)) < target.keys()
+func (f *Fence) lostData(master fields, targetKeys int64) bool {
+	return 2*master.keys()*int64(max(f.Shards, 1)) < targetKeys
 }
 
 // open opens the target. paused is when the source stopped taking writes, if this process knows.

@@ -227,5 +227,5 @@ func (d *Driver) inspectTarget(ctx context.Context) (s *State, available bool) {
 	if err == nil {
 		_, err = d.TargetClosed(ctx)
 	}
-	return s, err == nil && d.checkTarget(ctx) == nil
+	return s, err == nil && d.checkTarget(ctx, d.Name) == nil
 }

@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -301,53 +302,39 @@ func (d *Driver) step(ctx context.Context, s *State) error {
 	return nil
 }
 
-// dialTarget connects to the target's master, and returns its import marker.
-func (d *Driver) dialTarget(ctx context.Context) (c *conn, marker string, err error) {
-	addr, err := d.Target.MasterAddr(ctx, d.Name)
-	if err == nil {
-		c, err = dial(ctx, addr, d.target)
-	}
-	if err != nil {
-		return nil, "", err
-	}
-	v, err := c.do("DATASET", "IMPORT")
-	if err != nil {
-		c.close()
-	}
-	return c, v.Text(), err
-}
-
 // TargetClosed reports whether the target has an import marker. That can outlast the record, if the sentinels lose
 // their state.
 func (d *Driver) TargetClosed(ctx context.Context) (bool, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	d.target = d.Target.Access().Node
-	_, marker, err := d.dialTarget(ctx)
-	return err == nil && marker != "", err
+	all, err := d.dialTargets(ctx)
+	return err == nil && slices.ContainsFunc(all, func(t *target) bool { return !t.isOpen() }), err
 }
 
-// setMarker replaces the target's marker, and returns the connection once the in-sync replicas have the change.
-func (d *Driver) setMarker(ctx context.Context, next string) (*conn, error) {
-	c, marker, err := d.dialTarget(ctx)
-	if err == nil && next == "" {
-		err = d.claimIfAllowed(ctx, c)
-	} else if err == nil {
-		err = d.claim(ctx, c)
+// setMarker replaces the target's markers, and returns the connections once the in-sync replicas have the change.
+func (d *Driver) setMarker(ctx context.Context, next string) (targets, error) {
+	all, err := d.dialTargets(ctx)
+	claim := d.claim
+	if next == "" {
+		claim = d.claimIfAllowed
 	}
 	if err == nil {
-		_, err = c.do("DATASET", "IMPORT", marker, next)
+		err = all.each(func(_ int, t *target) error { return claim(ctx, t.conn) })
 	}
-	return c, err
+	if err == nil {
+		err = all.each(func(_ int, t *target) error { return t.setMarker(next) })
+	}
+	return all, err
 }
 
 // start closes the target, and then checks that no write has arrived since the plan was made.
 func (d *Driver) start(ctx context.Context, s *State) error {
-	c, err := d.setMarker(ctx, s.ID+" empty")
+	all, err := d.setMarker(ctx, s.ID+" empty")
 	if err != nil {
 		return err
 	}
-	contents, err := contentsOf(c)
+	contents, err := all.contents()
 	if err != nil {
 		return err
 	}

@@ -28,12 +28,13 @@ const (
 // follower copies the source's masters to the target, and applies their streams.
 type follower struct {
 	*Driver
-	id      string         // of the migration
-	shards  shards         // for commands
-	applied []atomic.Int64 // by shard
-	// applying is held while a batch changes marker, and while the target is opened.
+	id           string         // of the migration
+	shards       shards         // for commands
+	targetLayout string         // see [targets.layout]
+	applied      []atomic.Int64 // by shard
+	// applying is held while a batch changes the markers, and while the target is opened.
 	applying sync.Mutex
-	marker   string
+	targets  targets
 	witness  writeWitness
 
 	forked      bool      // the source has begun a snapshot
@@ -61,17 +62,17 @@ func (d *Driver) follow(ctx context.Context, s *State) (err error) {
 	tasks.Go(func() {
 		fail(cmp.Or(await(ctx, pollInterval, func() (bool, error) { return d.state.Load().Goal == Abort, nil }), errGoalChanged))
 	})
-	target, marker, err := d.dialTarget(ctx)
-	if err != nil {
+	if f.targets, err = d.dialTargets(ctx); err != nil {
 		return err
 	}
-	if !strings.Contains(marker, s.ID) {
-		return refusef("the target was reopened, and may have writes of its own: run vedette migrate abort")
+	for _, t := range f.targets {
+		if !strings.Contains(t.marker, s.ID) {
+			return refusef("the target was reopened, and may have writes of its own: run vedette migrate abort")
+		} else if err := d.claim(ctx, t.conn); err != nil {
+			return err
+		}
 	}
-	if err := d.claim(ctx, target); err != nil {
-		return err
-	}
-	f.marker = marker
+	f.targetLayout = f.targets.layout()
 	at, resumes, err := f.connect(ctx, s)
 	if err != nil {
 		return err
@@ -79,9 +80,9 @@ func (d *Driver) follow(ctx context.Context, s *State) (err error) {
 	if s.NoStream != "" {
 		if !resumes {
 			at.shards = slices.Repeat([]position{{replID: "scan"}}, len(f.shards))
-			err = f.copy(ctx, s, target, at, func(w io.Writer) error { return scanInto(w, f.shards) })
+			err = f.copy(ctx, s, at, func(w []io.Writer) error { return scanInto(w, f.targets, f.shards) })
 		}
-	} else if err = f.sync(ctx, s, target, at, resumes, &tasks, fail); err == nil {
+	} else if err = f.sync(ctx, s, at, resumes, &tasks, fail); err == nil {
 		plan := s.Plan
 		tasks.Go(func() { fail(f.watchSource(ctx, plan, at)) })
 	}
@@ -116,9 +117,9 @@ func (f *follower) countFailure(err error) error {
 
 // connect connects to the source's masters. It returns the target's checkpoint, and whether that fits their layout.
 func (f *follower) connect(ctx context.Context, s *State) (at checkpoint, resumes bool, err error) {
-	at, resumes = parseMarker(s.ID, f.marker)
+	at, resumes = oldestCheckpoint(s.ID, f.targets)
 	f.shards, err = f.dialShards(ctx, &s.Plan)
-	resumes = resumes && err == nil && at.layout == f.shards.layout() && len(at.shards) == len(f.shards)
+	resumes = resumes && err == nil && at.layout == f.shards.layout()+f.targetLayout && len(at.shards) == len(f.shards)
 	if s.Cluster() && s.Phase != cutover.Copying && (errors.Is(err, errResharding) || err == nil && !resumes) {
 		err = cmp.Or(f.advance(ctx, s, cutover.Copying, func(s *State) { s.Verified = nil }), err)
 	}
@@ -133,18 +134,18 @@ func (f *follower) connect(ctx context.Context, s *State) (at checkpoint, resume
 	if resumes {
 		return at, true, nil
 	}
-	if s.Cluster() && f.marker != s.ID+" empty" {
+	if s.Cluster() && f.targets[0].marker != s.ID+" empty" {
 		f.shards.close()
 		sleep(ctx, layoutSettle)
 		if f.shards, err = f.dialShards(ctx, &s.Plan); err == nil && f.shards.layout() != layout {
 			err = errResharding
 		}
 	}
-	return checkpoint{layout, slices.Repeat([]position{{replID: "?", offset: -2}}, len(f.applied))}, false, err
+	return checkpoint{layout + f.targetLayout, slices.Repeat([]position{{replID: "?", offset: -2}}, len(f.applied))}, false, err
 }
 
 // sync resumes the streams, or copies snapshots first. It updates at.shards, and starts the tasks that apply the streams.
-func (f *follower) sync(ctx context.Context, s *State, target *conn, at checkpoint, resumes bool, tasks *sync.WaitGroup, fail func(error)) error {
+func (f *follower) sync(ctx context.Context, s *State, at checkpoint, resumes bool, tasks *sync.WaitGroup, fail func(error)) error {
 	f.bufferLimit = replicaLimit(f.shards[0].conn)
 	if err := f.copies.check(time.Now(), f.bufferLimit); err != nil {
 		sleep(ctx, beatInterval)
@@ -196,9 +197,9 @@ func (f *follower) sync(ctx context.Context, s *State, target *conn, at checkpoi
 	case fullSyncs.Load() == 0:
 		receive()
 	case s.Cluster() && resumes:
-		return f.invalidate(ctx, target, staleCopy{reason: "a shard cannot continue its stream"})
+		return f.invalidate(ctx, staleCopy{reason: "a shard cannot continue its stream"})
 	default:
-		err = f.copy(ctx, s, target, at, func(w io.Writer) error {
+		err = f.copy(ctx, s, at, func(w []io.Writer) error {
 			err := f.readSnapshots(w, links, fail)
 			if err == nil {
 				receive() // while the target loads
@@ -206,22 +207,27 @@ func (f *follower) sync(ctx context.Context, s *State, target *conn, at checkpoi
 			return err
 		})
 	}
-	if err == nil {
-		tasks.Go(func() { fail(f.apply(ctx, target, checkpoint{at.layout, slices.Clone(at.shards)}, pending)) })
+	if err != nil {
+		return err
 	}
-	return err
+	r, err := newRouter(f.id, f.shards, f.targets, at)
+	if err != nil {
+		return f.invalidate(ctx, err)
+	}
+	tasks.Go(func() { fail(f.apply(ctx, r, pending)) })
+	return nil
 }
 
-// readSnapshots writes the snapshots that follow +FULLRESYNC as one RDB file.
-func (f *follower) readSnapshots(w io.Writer, links []*conn, fail func(error)) error {
+// readSnapshots writes the snapshots that follow +FULLRESYNC as one RDB file for each master of the target.
+func (f *follower) readSnapshots(w []io.Writer, links []*conn, fail func(error)) error {
 	files := make([]io.Reader, len(links))
 	err := f.shards.each(func(i int, _ shard) (err error) { _, files[i], err = links[i].snapshot(); return err })
 	if err != nil {
 		return err
-	} else if f.shards[0].slots != nil {
-		return mergeSnapshots(w, f.shards, files, fail)
+	} else if f.shards[0].slots != nil || f.targets.sharded() {
+		return mergeSnapshots(w, f.targets, f.shards, files, fail)
 	}
-	_, err = io.CopyBuffer(w, files[0], make([]byte, readSize))
+	_, err = io.CopyBuffer(w[0], files[0], make([]byte, readSize))
 	return err
 }
 
@@ -233,9 +239,7 @@ func (f *follower) receive(ctx context.Context, i int, stream *splitter, pending
 			return err
 		}
 		e := entry{shard: i, size: len(b.data), db: b.db}
-		if own := f.shards[i].slots; b.writes && own != nil {
-			e.commands, e.err = ownCommands(b.data, own, i == 0)
-		} else if b.writes {
+		if b.writes {
 			e.commands = b.data
 		}
 		if !pending.put(ctx, e) {
@@ -244,77 +248,77 @@ func (f *follower) receive(ctx context.Context, i int, stream *splitter, pending
 	}
 }
 
-// apply sends the streams to the target's master, across its failovers.
-func (f *follower) apply(ctx context.Context, target *conn, at checkpoint, pending *queue) error {
-	for {
-		var commands []byte
-		for more, db := true, -1; more; more = !pending.empty() && len(commands) < maxBatchBytes {
-			e, ok := pending.take(ctx)
-			if !ok {
+// apply sends the streams to the target's masters, across their failovers.
+func (f *follower) apply(ctx context.Context, r *router, pending *queue) error {
+	for ; ; r.reset() {
+		for more := true; more; more = !pending.empty() && r.size < maxBatchBytes {
+			if e, ok := pending.take(ctx); !ok {
 				return nil
-			} else if e.err != nil {
-				return f.invalidate(ctx, target, e.err)
-			}
-			p := &at.shards[e.shard]
-			if db < 0 || db != p.db && len(e.commands) > 0 {
-				commands, db = appendSelect(commands, p.db), p.db
-			}
-			if p.offset, p.db = p.offset+int64(e.size), e.db; len(e.commands) > 0 {
-				commands, db = append(commands, e.commands...), e.db
+			} else if err := r.add(e); err != nil {
+				return f.invalidate(ctx, err)
 			}
 		}
-		var err error
-		if target, err = f.send(ctx, target, at.marker(f.id), commands); err != nil {
+		if err := f.sendAll(ctx, func(i int) (string, []byte) { return r.has[i].marker(f.id), r.batches[i] }); err != nil {
 			return err
 		}
-		for i, p := range at.shards {
+		for i, p := range r.at.shards {
 			f.applied[i].Store(p.offset)
 		}
 	}
 }
 
-// invalidate records in the marker that the target needs a new copy, and returns the reason.
-func (f *follower) invalidate(ctx context.Context, target *conn, reason error) error {
-	_, err := f.send(ctx, target, f.id+" copying", nil)
-	return cmp.Or(err, reason)
+// invalidate records in the markers that the target needs a new copy, and returns the reason.
+func (f *follower) invalidate(ctx context.Context, reason error) error {
+	return cmp.Or(f.sendAll(ctx, func(int) (string, []byte) { return f.id + " copying", nil }), reason)
 }
 
-// send applies one batch exactly once, and returns the connection to the master that acknowledged it.
-func (f *follower) send(ctx context.Context, target *conn, next string, commands []byte) (*conn, error) {
+// sendAll sends each master its batch.
+func (f *follower) sendAll(ctx context.Context, batch func(i int) (marker string, commands []byte)) error {
 	f.applying.Lock()
 	defer f.applying.Unlock()
-	_, err := target.do("DATASET", "IMPORT", f.marker, next, commands)
+	err := f.targets.each(func(i int, t *target) error {
+		next, commands := batch(i)
+		return f.send(ctx, t, next, commands)
+	})
+	if hasPrefix(err, "IMPORTFAILED") {
+		if f.failedBatch++; f.failedBatch >= maxFailedCopies {
+			return refusal{err}
+		}
+	}
+	return err
+}
+
+// send applies one batch exactly once. It connects t to the master that acknowledges it.
+func (f *follower) send(ctx context.Context, t *target, next string, commands []byte) error {
+	_, err := t.do("DATASET", "IMPORT", t.marker, next, commands)
 	for sent := time.Now(); err != nil; {
-		if err := checkFull(target, err, sent); err != nil {
-			return nil, err
+		if err := checkFull(t.conn, err, sent); err != nil {
+			return err
 		}
 		if hasPrefix(err, "IMPORTFAILED") {
-			if f.failedBatch++; f.failedBatch >= maxFailedCopies {
-				return nil, refusal{err}
-			}
-			return nil, err
+			return err
 		}
-		if target.close(); !sleep(ctx, pollInterval) {
-			return nil, context.Cause(ctx)
+		if t.close(); !sleep(ctx, pollInterval) {
+			return context.Cause(ctx)
 		}
 		f.problem.Store(new(err.Error()))
-		c, marker, dialErr := f.dialTarget(ctx)
+		now, dialErr := f.dialSet(ctx, t.set)
 		switch err = dialErr; {
 		case err != nil:
 			continue
-		case marker == next: // only the reply was lost; wait for the replicas again
-			_, err = c.do("DATASET", "IMPORT", next, next)
-		case marker == f.marker:
-			_, err = c.do("DATASET", "IMPORT", marker, next, commands)
+		case now.marker == next: // only the reply was lost; wait for the replicas again
+			err = now.setMarker(next)
+		case now.marker == t.marker:
+			_, err = now.do("DATASET", "IMPORT", t.marker, next, commands)
 		default:
-			return nil, errors.New("the target's import marker has changed")
+			return errors.New("the target's import marker has changed")
 		}
-		if target = c; err == nil {
+		if t.conn = now.conn; err == nil {
 			f.problem.Store(new(string))
 		}
 	}
-	f.marker = next
-	return target, nil
+	t.marker = next
+	return nil
 }
 
 // watchSource measures the lag, and returns once the source has another master, history or layout.
@@ -326,7 +330,7 @@ func (f *follower) watchSource(ctx context.Context, p Plan, at checkpoint) error
 		} else if err != nil {
 			return false, nil // the stream itself shows whether the master is gone
 		}
-		if now.close(); now.layout() != at.layout {
+		if now.close(); now.layout()+f.targetLayout != at.layout {
 			return false, staleCopy{reason: "slots have moved"}
 		}
 		var lag int64

@@ -83,7 +83,7 @@ func (d *Driver) Saved() (s *State) {
 			continue
 		}
 		r, err := readRecord(filepath.Join(d.StateDir, e.Name()))
-		if err == nil && (d.Name == "" || d.Name == r.Master) &&
+		if err == nil && (d.Name == "" || d.Name == r.Master || r.State.TargetShards > 0 && d.Name == clusterOf(r.Master)) &&
 			slices.ContainsFunc(r.Sentinels, func(addr string) bool { return slices.Contains(d.Target.Access().Sentinels, addr) }) {
 			s, newest = r.State, stat.ModTime()
 		}
@@ -280,15 +280,15 @@ func (d *Driver) forceOpen(ctx context.Context, s *State, result *Forced) (open 
 	}
 }
 
-// closeAnyTarget closes the target even if its sentinels are down, and reports whether a master has acknowledged that.
+// closeAnyTarget closes the target even if its sentinels are down, and reports whether its masters have acknowledged that.
 func (d *Driver) closeAnyTarget(ctx context.Context, s *State) bool {
 	addrs := s.Fence.TargetServers
-	if addr, err := d.Target.MasterAddr(ctx, d.Name); err == nil {
+	if addr, err := d.Target.MasterAddr(ctx, d.Name); err == nil && s.TargetShards == 0 {
 		addrs = []string{addr}
 	}
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
-	var closed atomic.Bool
+	var closed atomic.Int64
 	_ = concurrently(addrs, func(addr string) error { // replicas refuse
 		c, err := dial(ctx, addr, d.target)
 		if err != nil {
@@ -298,8 +298,10 @@ func (d *Driver) closeAnyTarget(ctx context.Context, s *State) bool {
 		if err == nil && (marker.Text() == "" || strings.Contains(marker.Text(), s.ID)) {
 			_, err = c.do("DATASET", "IMPORT", marker.Text(), s.ID+" closed")
 		}
-		closed.CompareAndSwap(false, err == nil)
+		if err == nil {
+			closed.Add(1)
+		}
 		return err
 	})
-	return closed.Load()
+	return closed.Load() >= int64(max(s.TargetShards, 1))
 }

@@ -11,9 +11,10 @@ import (
 	"github.com/vedette-ha/vedette/internal/encoding/rdb"
 )
 
-// mergeSnapshots writes the shards' RDB files as one. It reads them concurrently, because a master disconnects
-// a replica that stalls. If one fails, it calls abort, which must make the other reads return.
-func mergeSnapshots(w io.Writer, all shards, files []io.Reader, abort func(error)) error {
+// mergeSnapshots writes the shards' RDB files as one for each master of the target. It reads them concurrently,
+// because a master disconnects a replica that stalls. If one fails, it calls abort, which must make the
+// other reads return.
+func mergeSnapshots(w []io.Writer, to targets, all shards, files []io.Reader, abort func(error)) error {
 	versions := make([]int, len(files))
 	for i, file := range files {
 		header := make([]byte, rdb.HeaderLen)
@@ -33,10 +34,14 @@ func mergeSnapshots(w io.Writer, all shards, files []io.Reader, abort func(error
 		}
 		version = max(version, v)
 	}
-	m := &merger{out: rdb.NewWriter(w, rdb.Options{Version: version, NoChecksum: true})} // the upload has its own
-	m.out.Header()
-	m.out.SelectDB(0)
-	m.out.ResizeDB(uint64(all.keys()), 0)
+	m := &merger{to: to}
+	for _, file := range w {
+		out := rdb.NewWriter(file, rdb.Options{Version: version, NoChecksum: true}) // the upload has its own
+		out.Header()
+		out.SelectDB(0)
+		out.ResizeDB(uint64(all.keys())/uint64(len(w)), 0)
+		m.out = append(m.out, out)
+	}
 	var failure error
 	var once sync.Once
 	_ = all.each(func(i int, sh shard) error {
@@ -48,28 +53,37 @@ func mergeSnapshots(w io.Writer, all shards, files []io.Reader, abort func(error
 	if failure != nil {
 		return failure
 	}
-	return m.out.End()
+	for _, out := range m.out {
+		failure = cmp.Or(failure, out.End())
+	}
+	return failure
 }
 
 // merger interleaves runs of whole elements from several RDB files.
 type merger struct {
 	mu  sync.Mutex
-	out *rdb.Writer
+	to  targets
+	out []*rdb.Writer
 }
 
 // add copies the elements of one file verbatim.
 func (m *merger) add(file io.Reader, sh shard, first bool) error {
 	var unread bytes.Buffer // what the Reader has received, from the end of the last element
 	r := rdb.NewReader(io.TeeReader(file, &unread), rdb.ReaderOptions{SkipValues: true})
-	var run []byte
+	var prefix []byte // belongs to the next key
+	runs, size := make([][]byte, len(m.out)), 0
 	db, done := 0, int64(0)
-	flush := func() error {
+	flush := func() (err error) {
 		m.mu.Lock()
 		defer m.mu.Unlock()
-		m.out.SelectDB(db)
-		m.out.PutBytes(run)
-		run = run[:0]
-		return m.out.Err()
+		for i, out := range m.out {
+			if len(runs[i]) > 0 {
+				out.SelectDB(db)
+				out.PutBytes(runs[i])
+			}
+			runs[i], size, err = runs[i][:0], 0, cmp.Or(err, out.Err())
+		}
+		return err
 	}
 	for {
 		ev, err := r.Next()
@@ -86,12 +100,18 @@ func (m *merger) add(file io.Reader, sh shard, first bool) error {
 			element = element[rdb.HeaderLen:]
 		}
 		done = r.Offset()
-		keep, whole := first, true
+		keep, whole, into := first, true, runs
 		switch ev := ev.(type) {
 		case *rdb.Record:
-			keep, whole, err = true, !ev.More, checkKey(sh.slots, ev.Key)
+			keep, whole, into = true, !ev.More, runs[m.to.owner(ev.Key):][:1]
+			into[0], prefix = append(into[0], prefix...), nil
+			if db != 0 && m.to.sharded() {
+				err = errKeyInDatabase(ev.Key, db)
+			} else if sh.slots != nil {
+				err = checkKey(sh.slots, ev.Key)
+			}
 		case *rdb.Skipped: // it may lie between a key and its expiry time
-			keep, whole = true, false
+			keep, prefix = false, append(prefix, element...)
 		case *rdb.SelectDB:
 			keep, err, db = false, flush(), ev.DB
 		case *rdb.ResizeDB:
@@ -99,10 +119,10 @@ func (m *merger) add(file io.Reader, sh shard, first bool) error {
 		case *rdb.Aux:
 			keep = first && string(ev.Key) == rdb.AuxIndex
 		}
-		if keep {
-			run = append(run, element...)
+		for i := 0; keep && i < len(into); i++ {
+			into[i], size = append(into[i], element...), size+len(element)
 		}
-		if err == nil && whole && len(run) >= readSize {
+		if err == nil && whole && size >= readSize {
 			err = flush()
 		}
 		if err != nil {

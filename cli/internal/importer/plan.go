@@ -30,6 +30,7 @@ type Plan struct {
 	NoStream         string   `json:"no_stream,omitempty"`
 	NoFence          string   `json:"no_fence,omitempty"`
 	NoWayBack        string   `json:"no_rollback_reason,omitempty"`
+	TargetShards     int      `json:"target_shards,omitempty"` // 0 unless the target is a cluster
 	// VolatileFence is set if, despite NoFence, the source can be fenced until it restarts.
 	VolatileFence bool `json:"volatile_fence,omitempty"`
 }
@@ -78,8 +79,11 @@ func (d *Driver) Survey(ctx context.Context, p Plan, readOnly bool) (*Survey, er
 	defer cancel()
 	d.target = d.Target.Access().Node
 	v := &Survey{Plan: p, readOnly: readOnly}
-	target, err := d.surveyTarget(ctx, p.Replace)
+	all, err := d.surveyTarget(ctx, p.Replace)
 	if err == nil {
+		if all.sharded() {
+			v.TargetShards = len(all)
+		}
 		err = d.findSentinels(ctx, &v.Plan)
 	}
 	if err != nil {
@@ -93,10 +97,7 @@ func (d *Driver) Survey(ctx context.Context, p Plan, readOnly bool) (*Survey, er
 		return nil, err
 	}
 	f := masters[0].fields
-	switch own, err := target.info(); {
-	case err != nil:
-		return nil, err
-	case own["master_replid"] == f["master_replid"]:
+	if slices.ContainsFunc(all, func(t *target) bool { return t.fields["master_replid"] == f["master_replid"] }) {
 		return nil, refusef("the source and the target are the same replica set")
 	}
 	for _, sh := range masters {
@@ -113,7 +114,7 @@ func (d *Driver) Survey(ctx context.Context, p Plan, readOnly bool) (*Survey, er
 	if size := info.Int(f["repl_backlog_size"], 0); size < 16<<20 && v.NoStream == "" {
 		v.warn("directives", "repl-backlog-size", fmt.Sprintf("an interruption of more than %d bytes of writes needs a new copy", size))
 	}
-	return v, v.offer(ctx, masters, target)
+	return v, v.offer(ctx, masters, all[0].conn)
 }
 
 // tryFenceCommands returns an error if a master forbids the commands of a volatile fence. It changes no value.
@@ -130,7 +131,7 @@ func (d *Driver) SurveyImports(ctx context.Context, p Plan) (*Survey, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	d.target = d.Target.Access().Node
-	target, _, err := d.dialTarget(ctx)
+	target, err := d.dialTarget(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -171,7 +172,7 @@ func (d *Driver) surveyMaster(ctx context.Context, v *Survey, sh shard) error {
 		v.warn("commands", "EVALSHA", "cached scripts are not copied: clients get NOSCRIPT from the target until they load them again")
 	}
 	to, _ := migration.ParseTarget("vedette")
-	r, err := migration.Check(ctx, endpoint(sh.addr, d.Source), migration.CheckOptions{Target: to, Merge: true, Rate: d.Rate, Progress: func(_, _ int64) {}})
+	r, err := migration.Check(ctx, endpoint(sh.addr, d.Source), migration.CheckOptions{Target: to, Merge: true, Sharded: v.TargetShards > 0, Rate: d.Rate, Progress: func(_, _ int64) {}})
 	if err != nil {
 		return err
 	}
@@ -196,7 +197,7 @@ func (v *Survey) checkDatabases(masters shards, source, target int64) {
 	remedy := fmt.Sprintf("create the target with vedette init --server-setting 'databases %d', or add that line to the "+
 		"configuration file of each of its servers and restart them", max(source, highest+1))
 	switch {
-	case target == 0:
+	case target == 0, v.TargetShards > 0: // migration.Check names the databases that shards lack
 	case highest >= target:
 		v.Findings = append(v.Findings, migration.Finding{Level: migration.Blocker, Area: "directives", Subject: "databases",
 			Detail: fmt.Sprintf("the source has keys in database %d, and the target has only 0 to %d: %s", highest, target-1, remedy)})
@@ -211,35 +212,41 @@ func (v *Survey) warn(area, subject, detail string) {
 	}
 }
 
-// surveyTarget returns a connection to the target's master, if it can take an import.
-func (d *Driver) surveyTarget(ctx context.Context, replace bool) (*conn, error) {
-	if err := d.checkTarget(ctx); err != nil {
+// surveyTarget returns connections to the target's masters, if they can take an import.
+func (d *Driver) surveyTarget(ctx context.Context, replace bool) (targets, error) {
+	if err := d.checkTarget(ctx, d.Name); err != nil {
 		return nil, fmt.Errorf("a migration needs a working target in no-loss mode: %w", err)
 	}
-	c, _, err := d.dialTarget(ctx)
-	if admin.IsUnknownCommand(err) {
+	all, err := d.dialTargets(ctx)
+	if cannotImport(err) {
 		return nil, refusef("the target's data servers cannot import: upgrade them to this version of Vedette")
 	} else if err != nil {
 		return nil, err
 	}
-	f, err := c.info()
-	if err != nil {
-		return nil, err
+	for _, t := range all[1:] {
+		if err := d.checkTarget(ctx, t.set); err != nil {
+			return nil, fmt.Errorf("a migration needs every shard in no-loss mode: %s: %w", t.set, err)
+		}
 	}
-	for addr := range f.replicas() { // an older replica would drop the marker
+	for _, addr := range all.servers() { // an older replica would drop the marker
 		replica, err := dial(ctx, addr, d.target)
 		if err != nil {
 			return nil, err
 		}
-		if _, err := replica.do("DATASET", "IMPORT"); admin.IsUnknownCommand(err) {
+		if _, err := replica.do("DATASET", "IMPORT"); cannotImport(err) {
 			return nil, refusef("the target's replica %s cannot import: upgrade it to this version of Vedette", addr)
 		}
 	}
-	contents, err := contentsOf(c)
+	contents, err := all.contents()
 	if err == nil && contents != "" && !replace {
 		err = errHasData(contents)
 	}
-	return c, err
+	return all, err
+}
+
+// cannotImport reports whether err is the reply of an older version to DATASET IMPORT.
+func cannotImport(err error) bool {
+	return admin.IsUnknownCommand(err) || isReply(err) && strings.Contains(err.Error(), "not supported in cluster mode")
 }
 
 // contentsOf describes a server's data, or returns "" if it has none.
@@ -347,6 +354,8 @@ func (d *Driver) surveyAbilities(ctx context.Context, v *Survey, c *conn, f fiel
 	}
 	_, unknownProduct := migration.ParseTarget(v.Product)
 	switch {
+	case v.TargetShards > 0:
+		v.NoWayBack = "the source cannot follow a sharded target"
 	case v.Cluster():
 		v.NoWayBack = "a Redis Cluster cannot follow the target"
 	case v.VedetteSentinels:

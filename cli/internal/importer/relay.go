@@ -113,7 +113,7 @@ func (r *relay) handshake(ctx context.Context, nc net.Conn) error {
 
 // forward sends the target's snapshot and stream to the replica, and only the replica's ACKs to the target.
 func (r *relay) forward(ctx context.Context, nc net.Conn, requests *requestReader, id, offset string, options [][]any) error {
-	link, _, err := r.dialTarget(ctx)
+	link, err := r.dialTarget(ctx)
 	if err != nil {
 		return err
 	}

@@ -56,7 +56,7 @@ func (d *Driver) followBack(ctx context.Context, s *State) error {
 		sleep(ctx, beatInterval)
 		return nil
 	}
-	target, _, err := d.dialTarget(ctx)
+	target, err := d.dialTarget(ctx)
 	if err != nil {
 		return err
 	}
@@ -289,9 +289,11 @@ func (b *backlink) rollBack(ctx context.Context, s *State) error {
 	}
 	sleep(ctx, cutover.ProxyNotice)
 	paused := time.Now()
-	if b.target, err = b.setMarker(ctx, s.ID+" closed"); err != nil {
+	closed, err := b.setMarker(ctx, s.ID+" closed")
+	if err != nil {
 		return err
 	}
+	b.target = closed[0].conn
 	if err := b.catchUp(ctx); err != nil {
 		return err
 	}
@@ -394,12 +396,12 @@ func (d *Driver) resumeReopening(ctx context.Context, s *State) error {
 		case now["loading"] == "1":
 			return fmt.Errorf("%s is loading its data", c.addr)
 		case restarted:
-			target, _, err := d.dialTarget(ctx)
+			target, err := d.dialTarget(ctx)
 			if err != nil {
 				return err
 			} else if copied, err := target.info(); err != nil {
 				return err
-			} else if s.Fence.lostData(now, copied) {
+			} else if s.Fence.lostData(now, copied.keys()) {
 				return d.fenceAgain(ctx, s, c)
 			}
 		}

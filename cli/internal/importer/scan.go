@@ -14,7 +14,15 @@ import (
 )
 
 // scanInto writes the source, without PSYNC, as an upload: an empty RDB file, followed by a RESTORE for each key.
-func scanInto(w io.Writer, all shards) error {
+func scanInto(uploads []io.Writer, to targets, all shards) error {
+	w := io.MultiWriter(uploads...)
+	restore := func(db int, key, command []byte) error {
+		if db != 0 && to.sharded() {
+			return errKeyInDatabase(key, db)
+		}
+		_, err := uploads[to.owner(key)].Write(append(appendSelect(nil, db), command...))
+		return err
+	}
 	file := rdb.NewWriter(w, rdb.Options{})
 	file.Header()
 	if err := file.End(); err != nil {
@@ -28,14 +36,17 @@ func scanInto(w io.Writer, all shards) error {
 		return err
 	}
 	for _, sh := range all {
-		if err := scanServer(w, sh.conn); err != nil {
+		if err := scanServer(restore, sh.conn); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func scanServer(w io.Writer, c *conn) error {
+// keyWriter uploads the command that restores a key.
+type keyWriter func(db int, key, command []byte) error
+
+func scanServer(w keyWriter, c *conn) error {
 	counts, err := migration.Census(c.do)
 	if err != nil {
 		return err
@@ -55,7 +66,7 @@ func scanServer(w io.Writer, c *conn) error {
 	return nil
 }
 
-func scanDatabase(w io.Writer, c *conn, db int) error {
+func scanDatabase(w keyWriter, c *conn, db int) error {
 	for cursor := "0"; ; {
 		v, err := c.do("SCAN", cursor, "COUNT", 200)
 		if err == nil && len(v.Array) != 2 {
@@ -73,13 +84,13 @@ func scanDatabase(w io.Writer, c *conn, db int) error {
 	}
 }
 
-func dumpKeys(w io.Writer, c *conn, db int, keys []resp.Value) error {
+func dumpKeys(w keyWriter, c *conn, db int, keys []resp.Value) error {
 	ctx, cancel := context.WithTimeout(context.Background(), silenceTimeout)
 	defer cancel()
 	for _, key := range keys {
 		_, _ = c.Send("PTTL", key.Str), c.Send("DUMP", key.Str) // Flush reports a broken connection
 	}
-	err, out := c.Flush(ctx), appendSelect(nil, db)
+	err := c.Flush(ctx)
 	for i := 0; i < len(keys) && err == nil; i++ {
 		var ttl, value resp.Value
 		if ttl, err = c.Receive(ctx); err != nil {
@@ -90,14 +101,14 @@ func dumpKeys(w io.Writer, c *conn, db int, keys []resp.Value) error {
 			expires = time.Now().UnixMilli() + ttl.Int
 		}
 		if value, err = c.Receive(ctx); err == nil && len(value.Str) > 0 {
-			out = resp.AppendCommandString(out, "RESTORE", keys[i].Text(), strconv.FormatInt(expires, 10), value.Text(), "REPLACE", "ABSTTL")
+			command := resp.AppendCommandString(nil, "RESTORE", keys[i].Text(), strconv.FormatInt(expires, 10), value.Text(), "REPLACE", "ABSTTL")
+			if err := w(db, keys[i].Str, command); err != nil {
+				return err
+			}
 		}
 	}
 	if isReply(err) {
 		return refusef("%s: DUMP: %w", c.addr, err)
-	} else if err != nil {
-		return err
 	}
-	_, err = w.Write(out)
 	return err
 }

@@ -25,7 +25,8 @@ func (v *Survey) offer(ctx context.Context, masters shards, target *conn) error 
 	}
 	v.checkDatabases(masters, info.Int(from[databases], 0), info.Int(to["databases"], 0))
 	if limit := info.Int(from["maxmemory"], 0); limit > 0 {
-		from["maxmemory"] = fmt.Sprint(masters.maxMemory(limit, info.Int(to["repl-backlog-size"], 0)))
+		n := int64(max(v.TargetShards, 1))
+		from["maxmemory"] = fmt.Sprint(masters.maxMemory(limit, n*info.Int(to["repl-backlog-size"], 0)) / n)
 	}
 	v.Settings, v.targetMaxMemory = map[string]string{}, info.Int(to["maxmemory"], 0)
 	for _, name := range strings.Fields("maxmemory maxmemory-policy notify-keyspace-events timeout proto-max-bulk-len") {
@@ -115,7 +116,7 @@ func (v *Survey) CheckImports(users, settings bool) {
 	if settings {
 		limit = info.Int(v.Settings["maxmemory"], limit)
 	}
-	if limit > 0 && v.datasetBytes > limit {
+	if limit *= int64(max(v.TargetShards, 1)); limit > 0 && v.datasetBytes > limit {
 		v.Findings = append(v.Findings, migration.Finding{Level: migration.Blocker, Area: "directives", Subject: "maxmemory", Detail: fmt.Sprintf(
 			"the source's dataset takes %.1f MB, and the target's limit is %.1f MB: raise it with vedette config set maxmemory",
 			float64(v.datasetBytes)/1e6, float64(limit)/1e6)})

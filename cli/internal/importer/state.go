@@ -15,7 +15,8 @@
 //   - The exceptions to the first invariant are a source that cannot be fenced (evidence.go) and a forced rollback (force.go).
 //
 // Reading order: state.go, plan.go, users.go, guards.go, driver.go, follow.go, copy.go and stream.go (source to target),
-// cluster.go and merge.go (several shards), source.go and cutover.go, relay.go, roles.go and rollback.go (target to source).
+// cluster.go, merge.go, target.go and route.go (several shards),
+// source.go and cutover.go, relay.go, roles.go and rollback.go (target to source).
 package importer
 
 import (

@@ -161,7 +161,6 @@ type entry struct {
 	size     int // in the stream
 	db       int // selected at its end
 	commands []byte
-	err      error // why the stream cannot be applied from here on
 }
 
 const (

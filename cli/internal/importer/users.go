@@ -222,7 +222,7 @@ func intersect(all, shard users) (disabled []string) {
 // reviewUsers repeats --import-users before a cutover, and records the logins that still differ. It returns a
 // reason if an import has failed.
 func (d *Driver) reviewUsers(ctx context.Context, s *State, sourceMaster *conn) (reason string, err error) {
-	c, _, err := d.dialTarget(ctx)
+	c, err := d.dialTarget(ctx)
 	if err != nil {
 		return "", err
 	}

@@ -57,8 +57,10 @@ type CheckOptions struct {
 	Rate     int   // keys per second; 0 means unlimited
 	MaxKeys  int64 // maximum number of keys to scan; 0 means all
 	Progress Progress
-	// Merge is set if the target is not a cluster, even though the server may be a cluster node.
+	// Merge is set if the target does not join the cluster to which the server may belong.
 	Merge bool
+	// Sharded is set if the target is a cluster of its own.
+	Sharded bool
 }
 
 type checker struct {
@@ -85,6 +87,9 @@ func Check(ctx context.Context, e Endpoint, o CheckOptions) (*Report, error) {
 	}
 	steps := []step{{"commands", c.checkCommands}, {"modules", c.checkModules}, {"directives", c.checkDirectives},
 		{"users", c.checkUsers}, {"functions", c.checkFunctions}, {"indexes", c.checkIndexes}, {"keys", c.checkKeys}}
+	if o.Sharded && s.mode() != "cluster" {
+		steps = append(steps, step{"commands", c.checkMultiKeyCommands}, step{"commands", c.sampleCommands})
+	}
 	if s.mode() == "sentinel" {
 		c.role, steps = frontend.RoleSentinel, []step{{"users", c.checkUsers}, {"sentinel", c.checkSentinel}}
 	}

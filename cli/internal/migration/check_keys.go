@@ -57,7 +57,7 @@ func (c *checker) checkKeys(ctx context.Context) error {
 		} else if c.hidesFieldTTLs(db.index) {
 			c.add(Unchecked, "keys", fmt.Sprintf("database %d", db.index), "INFO does not say whether hashes have field TTLs, which %s lacks", c.Target)
 		}
-		if db.index > 0 && c.mode() == "cluster" && !c.Merge && !c.Target.has(directiveSince("cluster-databases", "")) {
+		if db.index > 0 && (c.Sharded || c.mode() == "cluster" && !c.Merge) && !c.Target.has(directiveSince("cluster-databases", "")) {
 			c.add(Blocker, "keys", fmt.Sprintf("%d in database %d", db.keys, db.index), oneDatabase)
 		}
 	}

@@ -18,8 +18,6 @@ func (b Migrate) apply(a *Agreed, _ Command) Result {
 		return Result{Reason: TooNew, Text: NotFormed}
 	case m == nil:
 		return Result{Reason: NoSuchMaster}
-	case m.Shard != nil:
-		return Result{Reason: BadValue, Text: "master"}
 	case m.Migration.CurrentVersion() != b.From:
 		return Result{Reason: Outdated}
 	default:

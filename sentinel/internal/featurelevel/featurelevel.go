@@ -32,7 +32,7 @@ const (
 	Migration   = 11 // adds the command failover.Migrate
 	// Consistency adds no-loss-prefer consistency, which changes how entries about the in-sync set apply.
 	Consistency = 12
-	// Sites adds distant-zones, and the command that records the active site.
+	// Sites adds distant-zones, the command that records the active site, and migrations into shards.
 	Sites   = 13
 	Current = Sites
 )
@@ -68,7 +68,7 @@ func Required(a *failover.Agreed) int {
 func ToReplay(a *failover.Agreed) (level int) {
 	for i := range a.Masters {
 		switch s := &a.Masters[i].Settings; {
-		case s.DistantZones != "":
+		case s.DistantZones != "", a.Masters[i].Shard != nil && a.Masters[i].Migration != nil:
 			return Sites
 		case s.PreferConsistency:
 			level = Consistency
@@ -134,6 +134,9 @@ func (g *Gate) UnsupportedReason(c failover.Command) string {
 			return "the sentinel at " + g.MemberBelow(Acknowledge) + " does not support acknowledgments, or has not responded yet: upgrade all sentinels first"
 		}
 	case failover.Migrate:
+		if m := g.Master(c.Master()); m != nil && m.Shard != nil && !g.mayUse(Sites) {
+			return "the sentinel at " + g.MemberBelow(Sites) + " cannot record a migration into shards, or has not responded yet: upgrade all sentinels first"
+		}
 		if !g.mayUse(Migration) {
 			return "the sentinel at " + g.MemberBelow(Migration) + " cannot record a migration, or has not responded yet: upgrade all sentinels first"
 		}

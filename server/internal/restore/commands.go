@@ -64,7 +64,7 @@ func (m *Manager) cmdDatasetAppend(ctx *command.Ctx) error {
 	return nil
 }
 
-// DATASET COMMIT size crc32c [SLOTS ranges | IMPORT marker]
+// DATASET COMMIT size crc32c [SLOTS ranges] [IMPORT marker]
 //
 // A refused COMMIT keeps the upload, so that the client can try again.
 func (m *Manager) cmdDatasetCommit(ctx *command.Ctx) error {
@@ -75,8 +75,8 @@ func (m *Manager) cmdDatasetCommit(ctx *command.Ctx) error {
 		return resp.ErrNotInteger
 	}
 	options, marker := ctx.Args[4:], ""
-	if len(options) == 2 && resp.Is(options[0], "IMPORT") {
-		options, marker = nil, string(options[1])
+	if n := len(options) - 2; n >= 0 && resp.Is(options[n], "IMPORT") {
+		options, marker = options[:n], string(options[n+1])
 	}
 	slots, err := m.parseRestoreSlots(options)
 	if err != nil {
@@ -138,7 +138,7 @@ func cmdDatasetHelp(ctx *command.Ctx) error {
 		"    Start an upload on this connection.",
 		"APPEND <bytes>",
 		"    Add to the upload: an RDB file, optionally followed by write commands.",
-		"COMMIT <size> <crc32c> [SLOTS <ranges> | IMPORT <marker>]",
+		"COMMIT <size> <crc32c> [SLOTS <ranges>] [IMPORT <marker>]",
 		"    Replace this master's dataset with the upload, after saving a rescue file.",
 		"    In cluster mode, <ranges> must be this node's slots, such as 0-99,200.",
 		"ABORT",

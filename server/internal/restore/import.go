@@ -93,8 +93,6 @@ func (m *Manager) cmdDatasetImport(ctx *command.Ctx) error {
 	switch {
 	case len(args) == 1 || len(args) > 3:
 		return resp.ErrSyntax
-	case m.cfg.ClusterEnabled:
-		return resp.Errorf("ERR DATASET IMPORT is not supported in cluster mode")
 	case !c.MayWriteAll(ctx.Cmd):
 		return errRestoreKeys
 	case m.running != nil:
