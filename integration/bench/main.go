@@ -5,7 +5,7 @@
 //	go run ./integration/bench [flags] [SUITE ...]
 //
 // The suites are faults, soak, reference, serving, cores, types, scripts, memory, typememory, stalls, large, snapshot, fullsync, import, aof,
-// backup, failover, noloss, reads, proxy, cache, cluster, shards, idlecluster, moves, sentinels, tls, modules, search and vectors.
+// backup, failover, noloss, standby, reads, proxy, cache, cluster, shards, idlecluster, moves, sentinels, tls, modules, search and vectors.
 // By default all of them run. Each result is appended to a per-suite file in the -out directory, so the
 // next invocation resumes where the last one stopped; -fresh starts over. `bench report` prints tables
 // of the stored results, and -write inserts them between the markers of a Markdown page.
@@ -72,7 +72,7 @@ type benchCase struct {
 // suites returns all suites in run order.
 func suites() []suite {
 	return []suite{faultsSuite(), recoverySuite(), soakSuite(), referenceSuite(), servingSuite(), coresSuite(), typesSuite(), scriptsSuite(), memorySuite(), typeMemorySuite(), stallsSuite(), largeSuite(), snapshotSuite(), fullSyncSuite(), importSuite(), aofSuite(),
-		backupSuite(), failoverSuite(), noLossSuite(), readsSuite(), proxySuite(), cacheSuite(), clusterSuite(), shardsSuite(), idleClusterSuite(), proxyShardsSuite(), migrationSuite(), sentinelsSuite(), tlsSuite(), modulesSuite(), searchSuite(), vectorsSuite()}
+		backupSuite(), failoverSuite(), noLossSuite(), standbySuite(), readsSuite(), proxySuite(), cacheSuite(), clusterSuite(), shardsSuite(), idleClusterSuite(), proxyShardsSuite(), migrationSuite(), sentinelsSuite(), tlsSuite(), modulesSuite(), searchSuite(), vectorsSuite()}
 }
 
 func main() {
