@@ -82,10 +82,11 @@ EVENTS [SINCE <id>|$] [COUNT <count>] [BLOCK <milliseconds>]
 FACTS <master-name>
     Return the input to the WHY diagnosis as JSON, for tools.
 FAILOVER <master-name> [TO <ip> <port>] [ZONE <zone>] [TIMEOUT <milliseconds>]
-    [COORDINATED] [FORCE] [ACCEPT-DATA-LOSS] [TAKEOVER]
+    [COORDINATED] [FORCE] [ACCEPT-DATA-LOSS] [TAKEOVER] [OLD-SITE-STOPPED]
     Promote a replica now, whether or not the master is down. ZONE moves the master
     to that zone, and activates it if it is a standby zone. FORCE overrides
     failover-min-interval. ACCEPT-DATA-LOSS allows a replica that has never synced.
+    With it, OLD-SITE-STOPPED promotes the standby site of distant-zones after a disaster.
     TAKEOVER continues without the other Sentinels after the permanent loss of a
     majority. Without FORCE, it is refused if this Sentinel may merely be
     partitioned from them.

@@ -136,12 +136,19 @@ groups:
             {{ with printf "topk(1, vedette_sentinel_finding_text{master=%q, about=%q})" $labels.master $labels.replica | query }}{{ . | first | label "text" }}{{ else }}The replica {{ $labels.replica }} of {{ $labels.master }} is not responding{{ end }}
           runbook_url: https://github.com/vedette-ha/vedette/blob/main/docs/runbooks/VedetteReplicaDown.md
       - alert: VedetteReplicaLags
-        expr: 'max by (master, replica) (vedette_sentinel_replica_lag_seconds) > 10 unless on (master, replica) max by (master, replica) (vedette_sentinel_replica_master_link_up) == 0'
+        expr: 'max by (master, replica) (vedette_sentinel_replica_lag_seconds unless vedette_sentinel_standby_lag_seconds) > 10 unless on (master, replica) max by (master, replica) (vedette_sentinel_replica_master_link_up) == 0'
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: 'The replica {{ $labels.replica }} of {{ $labels.master }} is {{ $value | humanizeDuration }} behind'
           runbook_url: https://github.com/vedette-ha/vedette/blob/main/docs/runbooks/VedetteReplicaLags.md
+      - alert: VedetteStandbyLags
+        expr: 'max by (master, replica) (vedette_sentinel_standby_lag_seconds) > 10'
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: 'The standby {{ $labels.replica }} of {{ $labels.master }} is {{ $value | humanizeDuration }} behind'
+          runbook_url: https://github.com/vedette-ha/vedette/blob/main/docs/runbooks/VedetteStandbyLags.md
       - alert: VedetteBackupStale # min, because a sentinel may have missed a report
         expr: 'min by (master) (vedette_sentinel_backup_stale) == 1'
         for: 5m
@@ -242,7 +249,7 @@ groups:
             unless (vedette_sentinel_finding{kind=~"sentinel-refused|sentinel-silent"} and on () ALERTS{alertname=~"VedetteNoQuorum|VedetteOneSentinelFromNoQuorum"})
             unless (vedette_sentinel_finding{kind="paused"} and on (master) ALERTS{alertname="VedetteFailoversPaused"})
             unless on (master, about) label_replace(ALERTS{alertname="VedetteReplicaDown"}, "about", "$1", "replica", "(.+)")
-            unless (vedette_sentinel_finding{kind=~"lags|unheard"} and on (master, about) label_replace(ALERTS{alertname="VedetteReplicaLags"}, "about", "$1", "replica", "(.+)"))
+            unless (vedette_sentinel_finding{kind=~"lags|unheard|standby-lag"} and on (master, about) label_replace(ALERTS{alertname=~"VedetteReplicaLags|VedetteStandbyLags"}, "about", "$1", "replica", "(.+)"))
             # These alerts come from a process's own metrics, and cover only the same fault of that process.
             unless (vedette_sentinel_finding{kind=~"memory-full|memory-soon"} and on (about) (vedette:process_address and on (job, instance) ALERTS{alertname="VedetteServerMemoryFull"}))
             unless (vedette_sentinel_finding{kind=~"disk|disk-soon"} and on (about) (vedette:process_address and on (job, instance) ALERTS{alertname="VedetteServerCannotSave"}))

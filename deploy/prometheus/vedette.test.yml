@@ -308,6 +308,23 @@ tests:
       - {eval_time: 12m, alertname: VedetteReplicaLags}
       - {eval_time: 12m, alertname: VedetteFinding}
 
+  - name: a lagging standby has its own alert
+    interval: 1m
+    input_series:
+      - series: vedette_sentinel_standby_lag_seconds{master="m", replica="10.0.0.4:6379", instance="s1"}
+        values: 40x20
+      - series: vedette_sentinel_replica_lag_seconds{master="m", replica="10.0.0.4:6379", instance="s1"}
+        values: 40x20
+    alert_rule_test:
+      - eval_time: 3m
+        alertname: VedetteStandbyLags
+        exp_alerts:
+          - exp_labels: {severity: warning, master: m, replica: '10.0.0.4:6379'}
+            exp_annotations:
+              summary: 'The standby 10.0.0.4:6379 of m is 40s behind'
+              runbook_url: https://github.com/vedette-ha/vedette/blob/main/docs/runbooks/VedetteStandbyLags.md
+      - {eval_time: 12m, alertname: VedetteReplicaLags}
+
   - name: a loss is unknown until the old master returns, and is then reported for an hour
     interval: 1m
     input_series:

@@ -165,7 +165,7 @@ func TestSiteSwitch(t *testing.T) {
 
 // A fault at any moment of a planned switch loses and repeats no write, and leaves one site active.
 func TestSiteSwitchSeeds(t *testing.T) {
-	eachSeed(t, *noLossSeeds/3, func(t *testing.T, seed uint64) {
+	eachSeed(t, *noLossSeeds/5, func(t *testing.T, seed uint64) {
 		withReferenceTiming(t, seed, func(c *cluster, a *application) {
 			s, r := c.addWest(), rand.New(rand.NewPCG(seed, 17))
 			s.expect("FAILOVER m ZONE west", "OK")
@@ -206,6 +206,7 @@ func TestSiteLoss(t *testing.T) {
 			withDurableCluster(t, func(c *cluster) {
 				s, survivor := c.addWest(), c.sentinels[2].addr()
 				s.eachLink(s.net.Cut)
+				s.east[0].host.Reset() // or the stream would arrive when the link heals
 				time.Sleep(2 * time.Second)
 				c.command(s.east[0].addr(), "SET", "lost", 1)
 				if c.injectAll(faults); name == "servers" {

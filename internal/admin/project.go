@@ -75,7 +75,7 @@ func (m *Master) projectReplica(s *topology.Server, n Node, master *topology.Ser
 	e := &s.Entry
 	r := Replica{Node: n, Follows: info.Addr{Host: e.MasterHost, Port: e.MasterPort}.String(),
 		LinkUp: e.MasterLinkUp, LinkDown: Span(e.MasterLinkDown), Priority: e.Priority, Lag: -1, Silent: -Span(time.Millisecond),
-		Unfit: s.WhyUnfit(), Diverged: s.Diverged(), Standby: s.Standby()}
+		Unfit: s.WhyUnfit(), Diverged: s.Diverged(), Standby: s.Standby(), Async: s.Async}
 	if lag := s.Lag.Seconds(); s.Async && s.LagKnown {
 		r.StandbyLag = &lag
 	}

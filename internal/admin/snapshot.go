@@ -179,10 +179,11 @@ type Replica struct {
 	Lag      int64  `json:"lag_bytes"` // -1 if unknown
 	Silent   Span   `json:"silent_ms"` // time since its last ACK; -1 ms if unknown
 	Priority int    `json:"priority"`
-	Unfit    string `json:"unfit"`    // why it cannot be promoted, "" if it can
-	Diverged bool   `json:"diverged"` // it failed to apply, or skipped, a replicated write
-	Standby  bool   `json:"standby"`  // only an operator can promote it, because of its zone
-	// StandbyLag is a lower bound on the lag of a standby of distant-zones. It is nil for other replicas, or if unknown.
+	Unfit    string `json:"unfit"`           // why it cannot be promoted, "" if it can
+	Diverged bool   `json:"diverged"`        // it failed to apply, or skipped, a replicated write
+	Standby  bool   `json:"standby"`         // only an operator can promote it, because of its zone
+	Async    bool   `json:"async,omitempty"` // it is in the standby site of distant-zones
+	// StandbyLag is a lower bound on the lag of such a replica, or nil if that is unknown.
 	StandbyLag *float64 `json:"standby_lag_seconds,omitempty"`
 }
 

@@ -53,6 +53,7 @@ func DescribeOutcome(outcome string) string {
 		"superseded":                     "superseded by a later failover",
 		"aborted: no-good-slave":         "aborted because no replica was eligible (no-good-slave)",
 		"aborted: slave-timeout":         "aborted because the replica did not catch up or become master in time (slave-timeout)",
+		"aborted: standby-behind":        "aborted before the standby site had caught up (standby-behind)",
 		"aborted: master-timeout":        "aborted because the master could not complete the handover (master-timeout)",
 		"aborted: master-returned":       "aborted because the master responded again (master-returned)",
 		"aborted: removed":               "aborted because the master was removed from monitoring",

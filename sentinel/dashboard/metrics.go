@@ -175,7 +175,8 @@ func (m *metrics) master(s *web.Samples, x *overview.Master) {
 		}
 		if r.LagSeconds >= 0 && r.Async {
 			s.Put(m.standbyLag, r.LagSeconds, x.Name, r.Addr)
-		} else if r.LagSeconds >= 0 {
+		}
+		if r.LagSeconds >= 0 {
 			s.Put(m.lagSeconds, r.LagSeconds, x.Name, r.Addr)
 		}
 	}

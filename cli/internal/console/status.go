@@ -264,6 +264,8 @@ func replicaRow(r *admin.Replica) []cell {
 	switch {
 	case !r.Up: // the warnings above give the reason
 		eligibility = cell{}
+	case r.StandbyLag != nil:
+		eligibility = cell{fmt.Sprintf("asynchronous standby, lag %.0f s", *r.StandbyLag), plain}
 	case r.Standby:
 		eligibility = cell{"standby", plain}
 	case r.Unfit != "":

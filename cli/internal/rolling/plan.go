@@ -53,12 +53,20 @@ func (s *state) needsFailover(p *process) bool {
 		slices.ContainsFunc(s.Master(p.set).Replicas, func(r admin.Replica) bool { return r.Priority != 0 && !r.Standby })
 }
 
+// localReplicas counts the replicas that can be in sync, which distant standbys cannot.
+func localReplicas(m *admin.Master) (n int) {
+	for i := range m.Replicas {
+		n += bit.Of(!m.Replicas[i].Async)
+	}
+	return n
+}
+
 // downtime returns why writes stop while p restarts, even if all other processes are healthy, or "".
 func (s *state) downtime(p *process) string {
 	if p.Role == service.Sentinel {
 		return ""
 	}
-	switch set, replicas := s.sets[p.set], len(s.Master(p.set).Replicas); {
+	switch set, replicas := s.sets[p.set], localReplicas(s.Master(p.set)); {
 	case p.leads && !s.needsFailover(p):
 		return p.set + " has no replica that can take over"
 	case set.noLoss != "" && set.minInSync > 0 && replicas <= set.minInSync:
@@ -147,9 +155,9 @@ func (s *state) setReady(o *Policy, m *admin.Master) error {
 		return nil
 	}
 	// A master that may continue alone is left alone only if it has no second replica.
-	spare := set.noLoss == "safe" && set.inSync > set.minInSync && set.inSync >= min(len(m.Replicas), 2)
-	accepted := o.AllowDowntime && (set.noLoss == "safe" || set.noLoss == "degraded") && set.inSync >= min(len(m.Replicas), set.minInSync)
-	if set.settled && !spare && !accepted && set.noLoss == "degraded" && set.inSync == len(m.Replicas) {
+	spare := set.noLoss == "safe" && set.inSync > set.minInSync && set.inSync >= min(localReplicas(m), 2)
+	accepted := o.AllowDowntime && (set.noLoss == "safe" || set.noLoss == "degraded") && set.inSync >= min(localReplicas(m), set.minInSync)
+	if set.settled && !spare && !accepted && set.noLoss == "degraded" && set.inSync == localReplicas(m) {
 		return fmt.Errorf("%s has no in-sync replica to spare (no-loss-state degraded); --allow-downtime accepts that", m.Name)
 	}
 	if !set.settled || !spare && !accepted {
