@@ -113,7 +113,7 @@ func (m *Machine) serverFacts(now time.Time, w *watch, n *monitor.Server) topolo
 		}
 		return s
 	}
-	s.MovedTo, s.Async = w.MovedTo(n), w.IsAsyncStandby(n)
+	s.MovedTo, s.Async = w.MovedTo(n), n.IsAsyncStandby(w.Settings())
 	s.Unfit, s.Copy = string(w.judge.Replica(n, promotion.Request{})), m.outOfSyncCode(w, n)
 	if c := w.Claim(); c != nil && c.Target == n.ID.Addr { // n is being promoted by the running failover
 		if s.Trouble == string(TroubleRole) {
@@ -258,7 +258,7 @@ func (m *Machine) outOfSyncCode(w *watch, n *monitor.Server) string {
 			return topology.CopyLost
 		}
 	}
-	if w.IsAsyncStandby(n) && !w.judge.InSyncMember(n) {
+	if n.IsAsyncStandby(w.Settings()) && !w.judge.InSyncMember(n) {
 		return topology.CopyStandby
 	}
 	if code := w.noLoss.CannotSyncCode(n); code != "" {

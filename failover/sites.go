@@ -15,7 +15,7 @@ const SiteCatchUp = sequence.SiteCatchUp
 
 // withSite adds the zone to options that name a standby by its address, so that the sites swap roles with the switch.
 func (w *watch) withSite(options Wanted) Wanted {
-	if n := w.Server(w.CanonicalAddr(options.To)); options.Zone == "" && w.IsAsyncStandby(n) {
+	if n := w.Server(w.CanonicalAddr(options.To)); options.Zone == "" && n.IsAsyncStandby(w.Settings()) {
 		options.Zone = n.Zone()
 	}
 	return options
@@ -29,7 +29,9 @@ func (w *watch) checkSiteSwitch(r *FailoverRequest) (options Wanted, refusal str
 	case r.SiteStopped && !(toStandby && r.AcceptLoss):
 		return options, "ERR OLD-SITE-STOPPED requires ACCEPT-DATA-LOSS, and a target in the standby site of distant-zones"
 	case r.SiteStopped:
-		runs := func(n *monitor.Server) bool { return !n.Probe && n.Up && !n.SDown.Down && !w.IsAsyncStandby(n) }
+		runs := func(n *monitor.Server) bool {
+			return !n.Probe && n.Up && !n.SDown.Down && !n.IsAsyncStandby(w.Settings())
+		}
 		if i := slices.IndexFunc(w.Servers, runs); i >= 0 {
 			refusal = "ERR The active site is not stopped: " + w.Shown(w.Servers[i].ID.Addr).String() + " is not down"
 		}
@@ -48,10 +50,19 @@ func (w *watch) checkSiteSwitch(r *FailoverRequest) (options Wanted, refusal str
 	return options, refusal
 }
 
-// SitesObjection returns why the edits contradict distant-zones, or the servers do not allow it. Otherwise it
+// Sites checks requests against the two sites of one master.
+type Sites struct {
+	w         *watch
+	processID string
+}
+
+// SitesOf returns the Sites of a master that m monitors.
+func SitesOf(m *Machine, name string) Sites { return Sites{m.watch(name), m.id + m.boot} }
+
+// Objection returns why the edits contradict distant-zones, or the servers do not allow it. Otherwise it
 // returns "".
-func (m *Machine) SitesObjection(name string, edits []Edit) string {
-	w := m.watch(name)
+func (x Sites) Objection(edits []Edit) string {
+	w := x.w
 	if why := w.Agreed.SiteConflict(edits); why != "" {
 		return why
 	}
@@ -62,12 +73,12 @@ func (m *Machine) SitesObjection(name string, edits []Edit) string {
 	return w.noLoss.SitesObjection(&s)
 }
 
-// AbandonSite returns the command that must be committed between a takeover and the failover r, or nil.
-func (m *Machine) AbandonSite(name string, r FailoverRequest) Body {
-	w := m.watch(name)
+// Abandon returns the command that must be committed between a takeover and the failover r, or nil.
+func (x Sites) Abandon(r FailoverRequest) Body {
+	w := x.w
 	r.Wanted = w.withSite(r.Wanted)
 	if _, refusal := w.checkSiteSwitch(&r); !r.SiteStopped || refusal != "" {
 		return nil
 	}
-	return w.noLoss.ReclaimWithoutSite(m.id + m.boot)
+	return w.noLoss.ReclaimWithoutSite(x.processID)
 }

@@ -52,7 +52,7 @@ func (m *Machine) TakeoverRefusal(name string, r FailoverRequest) string {
 		return "NOQUORUM " + risk
 	}
 	switch reason := m.preconditionError(m.watch(name), &r); {
-	case reason == "", m.AbandonSite(name, r) != nil: // the latter completes an earlier takeover
+	case reason == "", SitesOf(m, name).Abandon(r) != nil: // the latter completes an earlier takeover
 		return ""
 	case r.SiteStopped:
 		return reason

@@ -62,7 +62,7 @@ func (c *session) validateNoLoss(ctx context.Context, name []byte, edits []failo
 // validateSites returns an error if distant-zones cannot work with these edits.
 func (c *session) validateSites(ctx context.Context, name []byte, edits []failover.Edit) error {
 	var why string
-	if err := c.withMaster(ctx, name, func(lp *loop, m *failover.Master) { why = lp.m.SitesObjection(m.Name, edits) }); err != nil || why == "" {
+	if err := c.withMaster(ctx, name, func(lp *loop, m *failover.Master) { why = failover.SitesOf(lp.m, m.Name).Objection(edits) }); err != nil || why == "" {
 		return err
 	}
 	return resp.Errorf("ERR %s", why)

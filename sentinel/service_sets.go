@@ -150,7 +150,7 @@ func (lp *loop) addServiceFacts(f *topology.Set, w ownFacts, nodes []failover.No
 	for i := range f.Replicas {
 		f.Replicas[i].Lag, f.Replicas[i].LagKnown = lp.lagOf(nodes[0], nodes[i+1].Addr)
 		if r := &f.Replicas[i]; r.Async && (!r.LagKnown || !r.LinkUp) {
-			r.Lag, r.LagKnown = lp.lagWhileAbsent(nodes[0], r)
+			r.Lag, r.LagKnown = lp.links[nodes[0]].lagWhileAbsent(lp.m.Agreed().Master(f.Name), r)
 		}
 	}
 }
@@ -168,16 +168,16 @@ func (lp *loop) lagOf(master failover.Node, replica failover.Addr) (lag time.Dur
 }
 
 // lagWhileAbsent is like lagOf for a standby that does not receive the stream. It uses the last known offset.
-func (lp *loop) lagWhileAbsent(master failover.Node, r *topology.Server) (lag time.Duration, known bool) {
-	n, offset := lp.links[master], r.Info.Offset
-	if l := lp.m.Agreed().Master(master.Master).Lineage; l != nil {
+func (n *nodeLinks) lagWhileAbsent(m *failover.Master, r *topology.Server) (lag time.Duration, known bool) {
+	offset := r.Info.Offset
+	if l := m.Lineage; l != nil {
 		at, _ := l.Replica(r.Entry.Node.Addr)
 		offset = max(offset, at.Acked)
 	}
 	if n == nil || n.infoAt.IsZero() || offset <= 1 { // a replica without data reports 1
 		return 0, false
 	}
-	return n.lagAt(offset), true
+	return n.offsets.Lag(offset), true
 }
 
 // lagAt returns the lag of a replica at the given offset, as of the master's last INFO.

@@ -73,7 +73,7 @@ func (s *Sentinel) replaceMaster(ctx context.Context, name string, old failover.
 		var abandon failover.Body
 		if err := s.withMaster(ctx, name, func(lp *loop, m *failover.Master) {
 			begun, possible = lp.m.Replacing(m.Name, old, request)
-			abandon = lp.m.AbandonSite(m.Name, request)
+			abandon = failover.SitesOf(lp.m, m.Name).Abandon(request)
 		}); err != nil || begun {
 			return err
 		}

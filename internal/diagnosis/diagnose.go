@@ -14,6 +14,7 @@ import (
 func Diagnose(f *topology.Set) []Finding {
 	ck := newChecker(f)
 	ck.checkReplicaSet()
+	checkSites(ck)
 	ck.checkPath()
 	checkMigration(ck)
 	ck.checkSymptoms()

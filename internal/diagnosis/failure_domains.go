@@ -126,7 +126,7 @@ func effectOfLoss(f *topology.Set, all, rest []process) (effect, advice string) 
 		case s != &f.Master && s.Unfit != "priority 0":
 			candidates++
 		}
-		if p.server.Copy != topology.CopyUnsupported {
+		if p.server.Copy != topology.CopyUnsupported && !p.server.Async {
 			inSyncZones = append(inSyncZones, p.place.Zone)
 		}
 	}

@@ -156,6 +156,9 @@ var catalog = [...]KindInfo{
 	{KindNotDurable, Degraded, 0, "no-loss mode: a setting such as `appendfsync no` has ended the power-failure guarantee; a hint if the servers never had it"},
 	{KindNotApplied, Degraded, 0, "the sentinels cannot apply a managed setting or user to a server"},
 	{KindDrift, Degraded, 0, "a user or setting differs between the servers, so a failover would change what clients see; a hint if it is harmless"},
+	{KindSiteDown, Degraded, 0, "only the standby site of distant-zones responds"},
+	{KindStandbyLag, Degraded, 0, "a distant standby is more than ten seconds behind"},
+	{KindStandbySite, Degraded, 0, "the standby site of distant-zones has too few servers, or replies wait for it"},
 	{KindZone, Degraded, 0, "the master is in a standby zone, or no in-sync replica is in the other zone that no-loss mode requires"},
 	{KindSettingPending, Degraded, 0, "a `sentinel.conf` setting cannot take effect yet"},
 	{KindSuperseded, Degraded, 0, "no-loss mode is controlled by another sentinel cluster"},
@@ -323,6 +326,9 @@ const (
 	KindNotDurable           Kind = "not-durable"
 	KindNotApplied           Kind = "not-applied"
 	KindDrift                Kind = "drift"
+	KindSiteDown             Kind = "site-down"
+	KindStandbyLag           Kind = "standby-lag"
+	KindStandbySite          Kind = "standby-site"
 	KindZone                 Kind = "zone"
 	KindSettingPending       Kind = "not-in-force"
 	KindSuperseded           Kind = "superseded"

@@ -49,8 +49,7 @@ func (ck *checker) checkNoLoss() {
 		return
 	}
 	var first *Finding
-	for i := range ck.f.Replicas {
-		r := &ck.f.Replicas[i]
+	for _, r := range localReplicas(ck.f) {
 		found := ck.findingFor(r.Addr)
 		if found == nil && r.Copy != "" {
 			found = ck.reportOutOfSync(r)
@@ -76,7 +75,7 @@ func (ck *checker) checkNoLoss() {
 	case c.State == "degraded" && c.Consistency && c.Have == c.Need: // checkFiles or checkDurability does
 	case lacksSpareByDesign(ck.f):
 		ck.reportWitnessLayout(c)
-	case len(ck.f.Replicas) < c.Need:
+	case len(localReplicas(ck.f)) < c.Need:
 		ck.report(kind, "", impact).advise("Add a replica to tolerate a server failure: " + ck.addReplicaCommand("HOST:PORT"))
 	case c.OtherZone && c.State != "blocked":
 		ck.report(kind, "", impact).advise("no-loss-other-zone tolerates a failure with servers in three zones, or two in each of two zones. Add a replica: " + ck.addReplicaCommand("HOST:PORT"))

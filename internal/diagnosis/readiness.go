@@ -260,6 +260,9 @@ func (ck *checker) reportIneligible(r *topology.Server) *Finding {
 	case "priority 0":
 		return f.instruct("If this is not intended", cliCommand(r.Addr, "CONFIG SET replica-priority 100"))
 	case topology.UnfitZone:
+		if r.Async && ck.f.Master.Down {
+			return f.advise("Start the servers of the active site, if they are not lost.")
+		}
 		return f.instruct("Add a replica to the active site, or switch to the standby site", ck.toolCommand("failover", "--zone", shellquote.Quote(cmp.Or(r.Info.Placement.Zone, "ZONE"))))
 	case "follows another history":
 		return f.instruct("If it has no data that you need, force a full sync", ck.resyncCommands(r.Addr)...)

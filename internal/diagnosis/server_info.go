@@ -331,6 +331,7 @@ func (ck *checker) checkReplication(s *topology.Server, subject string) {
 		ck.report(KindLag, s.Addr, subject+" has fallen behind its master, and is not in the in-sync set.").
 			impact("Writes do not wait for it.").
 			advise("Check the replica's load and the bandwidth of its link to the master. It rejoins automatically once it has caught up.")
+	case s.Async: // see checkSites
 	case s.LinkUp && s.Lag >= maxLag, !s.LagKnown && listed && link.Online && lag > maxLagBytes:
 		behind := human.Size(lag)
 		if s.LagKnown {

@@ -8,7 +8,8 @@ import (
 // Offsets is a time series of a master's replication offset, used to convert a lag in bytes to seconds.
 // The zero value is empty.
 type Offsets struct {
-	samples []sample // oldest first, with strictly increasing offsets
+	samples []sample  // oldest first, with strictly increasing offsets
+	last    time.Time // of the latest call of Add
 }
 
 type sample struct {
@@ -21,6 +22,7 @@ const maxSamples = 32
 
 // Add records a sample. A decreasing offset indicates a new replication history and resets the series.
 func (o *Offsets) Add(at time.Time, offset int64) {
+	o.last = at
 	if n := len(o.samples); n > 0 && offset <= o.samples[n-1].offset {
 		if offset == o.samples[n-1].offset {
 			return
@@ -54,4 +56,12 @@ func (o *Offsets) Beyond(offset int64) (at time.Time, ok bool) {
 		}
 	}
 	return time.Time{}, false
+}
+
+// Lag returns the lag of a replica that has stayed at offset, as of the latest sample.
+func (o *Offsets) Lag(offset int64) time.Duration {
+	if at, ok := o.Beyond(offset); ok {
+		return max(0, o.last.Sub(at))
+	}
+	return 0
 }

@@ -210,6 +210,11 @@ func (f *follower) sync(ctx context.Context, s *State, at checkpoint, resumes bo
 	if err != nil {
 		return err
 	}
+	return f.startApplying(ctx, at, pending, tasks, fail)
+}
+
+// startApplying starts the task that applies the streams from at on.
+func (f *follower) startApplying(ctx context.Context, at checkpoint, pending *queue, tasks *sync.WaitGroup, fail func(error)) error {
 	r, err := newRouter(f.id, f.shards, f.targets, at)
 	if err != nil {
 		return f.invalidate(ctx, err)

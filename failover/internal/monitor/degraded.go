@@ -137,7 +137,7 @@ func (d degradedLink) isStalled(n *Server) bool {
 }
 
 func (d degradedLink) isRunningReplica(n *Server) bool {
-	return n.IsReplica() && !d.IsAlias(n) && d.beating(n) && n.Info.NoLoss.On && !n.beats.last.Loading && d.listensToMaster(n) && !d.IsAsyncStandby(n)
+	return n.IsReplica() && !d.IsAlias(n) && d.beating(n) && n.Info.NoLoss.On && !n.beats.last.Loading && d.listensToMaster(n) && !n.IsAsyncStandby(d.Settings())
 }
 
 // probeLinks requests and records the INFO that [degradedLink.suspect] needs.

@@ -1,6 +1,8 @@
 package monitor
 
-// IsAsyncStandby reports whether n is a replica in the standby site of distant-zones.
-func (rs *ReplicaSet) IsAsyncStandby(n *Server) bool {
-	return n != nil && n.IsReplica() && rs.Settings().ZoneRules().IsAsync(n.Zone())
+import "github.com/vedette-ha/vedette/failover/internal/state"
+
+// IsAsyncStandby reports whether n is a replica in the standby site of distant-zones. n may be nil.
+func (n *Server) IsAsyncStandby(s *state.Settings) bool {
+	return n != nil && n.IsReplica() && s.ZoneRules().IsAsync(n.Zone())
 }

@@ -149,7 +149,7 @@ func (rs *ReplicaSet) isolatedSince() (since time.Time, isolated bool) {
 	lost, remaining, candidate := 0, 0, false
 	for _, n := range rs.Servers {
 		switch {
-		case !n.IsReplica() || n.SDown.Down || rs.IsAlias(n) || rs.IsAsyncStandby(n):
+		case !n.IsReplica() || n.SDown.Down || rs.IsAlias(n) || n.IsAsyncStandby(rs.Settings()):
 		case rs.masterSilence(n) >= maxBeatAge:
 			lost++
 			since = clock.Later(since, rs.lostMasterSince(n))

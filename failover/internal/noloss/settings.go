@@ -54,7 +54,7 @@ func (rc *Reconciler) Objection(s *state.Settings) string {
 	}
 	eligible, details := 0, ""
 	for _, n := range rc.Servers {
-		if !n.IsReplica() || rc.IsAsyncStandby(n) {
+		if !n.IsReplica() || n.IsAsyncStandby(rc.Settings()) {
 			continue
 		}
 		if reason := rc.cannotSyncReason(n); reason != "" {

@@ -30,7 +30,7 @@ func (rc *Reconciler) withoutStandbys() (set []info.Copy) {
 	working := 0
 	for _, c := range rc.Agreed.Safety.Set {
 		n := rc.ServerOf(c)
-		if rc.IsAsyncStandby(n) && n.Info.NoLoss.Sites != "" {
+		if n.IsAsyncStandby(rc.Settings()) && n.Info.NoLoss.Sites != "" {
 			continue
 		}
 		if set = append(set, c); n != nil && n.Up && !n.SDown.Down && n.Info.NoLoss.Copy == c.ID {
@@ -87,7 +87,7 @@ func (rc *Reconciler) SitesObjection(s *state.Settings) string {
 func (rc *Reconciler) SwitchObjection() string {
 	connected := 0
 	for _, n := range rc.Servers {
-		if rc.IsAsyncStandby(n) && !rc.IsAlias(n) && rc.CannotSyncCode(n) == "" {
+		if n.IsAsyncStandby(rc.Settings()) && !rc.IsAlias(n) && rc.CannotSyncCode(n) == "" {
 			connected++
 		}
 	}
@@ -101,7 +101,7 @@ func (rc *Reconciler) SwitchObjection() string {
 // has given up. It returns nil if nothing needs to be recovered.
 func (rc *Reconciler) ReclaimWithoutSite(processID string) state.Body {
 	f := rc.Agreed.Former
-	foreign := func(n *monitor.Server) bool { return rc.IsAsyncStandby(n) && rc.ForeignSupervised(n) }
+	foreign := func(n *monitor.Server) bool { return n.IsAsyncStandby(rc.Settings()) && rc.ForeignSupervised(n) }
 	if f == nil || !f.Master.NoLossActive() || rc.Agreed.NoLossActive() || !slices.ContainsFunc(rc.Servers, foreign) {
 		return nil
 	}

@@ -56,7 +56,7 @@ func (j *Judge) awaitingOffsets() bool {
 		dialing := !n.Up && n.Fault == monitor.FaultLost
 		reported := n.HasLiveInfo() && !n.InfoSentAt.Before(since)
 		awaitingInfo := n.Up && !reported
-		irrelevant := j.IsAsyncStandby(n) && j.LacksAckedWrites(n)
+		irrelevant := n.IsAsyncStandby(j.Settings()) && j.LacksAckedWrites(n)
 		expected := n.IsReplica() && !irrelevant && !n.SDown.Down && j.Now().Before(limit) && (dialing || awaitingInfo)
 		if expected {
 			j.recheck(limit)

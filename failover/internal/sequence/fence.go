@@ -76,7 +76,7 @@ func (q *Sequence) fencing() bool { return q.run.fence.needed && q.fenceApplies(
 func (q *Sequence) awaitingFence() bool {
 	f := &q.run.fence
 	return q.fencing() && f.finalAt.IsZero() && slices.ContainsFunc(q.Servers, func(n *monitor.Server) bool {
-		return q.isOtherReplica(n) && !q.isRemote(n) && q.mayReceiveWrites(n) && n.AwaitsInfo() &&
+		return q.isOtherReplica(n) && !isRemote(q, n) && q.mayReceiveWrites(n) && n.AwaitsInfo() &&
 			!q.expired(n.PendingInfos[0].Add(fenceWait)) && !q.expired(f.sentAt.Add(fenceWait))
 	})
 }
@@ -96,7 +96,7 @@ func (q *Sequence) targetLags() bool {
 
 func (q *Sequence) isAheadOfTarget(n *monitor.Server) bool {
 	target := &q.target().Info
-	return n != nil && q.isOtherReplica(n) && !q.isRemote(n) && n.Info.ReplID == target.ReplID && n.Info.Offset > target.Offset
+	return n != nil && q.isOtherReplica(n) && !isRemote(q, n) && n.Info.ReplID == target.ReplID && n.Info.Offset > target.Offset
 }
 
 func (q *Sequence) targetReportedSinceFence() bool {

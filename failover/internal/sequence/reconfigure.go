@@ -58,7 +58,7 @@ func (q *Sequence) remaining() (replicas, underway int) {
 		if r.step == reconfDone || n.SDown.Down || !q.needsReconf(n, q.Claim()) {
 			continue
 		}
-		if replicas++; r.underway() && !q.isRemote(n) {
+		if replicas++; r.underway() && !isRemote(q, n) {
 			underway++
 		}
 	}
@@ -89,7 +89,7 @@ func (q *Sequence) reconfigureNext() {
 		if !q.needsReconf(n, c) || q.replicas.Get(n).step != reconfNone || n.SDown.Down || !n.Up {
 			continue
 		}
-		if !q.isRemote(n) {
+		if !isRemote(q, n) {
 			underway++
 		}
 		q.sendReconf(n)
@@ -126,7 +126,7 @@ func (q *Sequence) trackReplicas() {
 // rejected, for example while loading. Until one succeeds, n counts against parallel-syncs.
 func (q *Sequence) trackReplica(n *monitor.Server) {
 	r, follows := q.replicas.At(n), q.FollowsMaster(n)
-	synced := follows && (n.Info.MasterLinkUp || q.isRemote(n))
+	synced := follows && (n.Info.MasterLinkUp || isRemote(q, n))
 	if r.step == reconfSent && follows {
 		q.enterReconf(n, reconfInprog, "+slave-reconf-inprog")
 	}

@@ -53,7 +53,7 @@ func (q *Sequence) offsetsDue() time.Time {
 func (q *Sequence) owesOffset(n *monitor.Server) bool {
 	candidate := n.IsReplica() && n.Up && !n.SDown.Down && !slices.Contains(q.Claim().Lost, n.ID.Addr)
 	reported := !n.InfoAt.IsZero() && !n.InfoSentAt.Before(q.offsetsDue())
-	return candidate && !reported && !q.isRemote(n)
+	return candidate && !reported && !isRemote(q, n)
 }
 
 func (q *Sequence) offsetsMissing() bool { return slices.ContainsFunc(q.Servers, q.owesOffset) }

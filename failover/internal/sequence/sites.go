@@ -16,13 +16,13 @@ const SiteCatchUp = 30 * time.Second
 
 // standbySiteBehind reports whether too few standbys are members to acknowledge writes without the active site.
 // If the master is down, one has to do.
-func (q *Sequence) standbySiteBehind() bool {
+func standbySiteBehind(q seq) bool {
 	if !q.Agreed.JoinsSites() {
 		return false
 	}
 	members := 0
 	for _, n := range q.Servers {
-		if q.IsAsyncStandby(n) && !q.IsAlias(n) && q.judge.InSyncMember(n) {
+		if n.IsAsyncStandby(q.Settings()) && !q.IsAlias(n) && q.judge.InSyncMember(n) {
 			members++
 		}
 	}
@@ -30,17 +30,17 @@ func (q *Sequence) standbySiteBehind() bool {
 }
 
 // siteSwitchFailed reports whether the wait has timed out, or delays a failover or a new term in the active site.
-func (q *Sequence) siteSwitchFailed() bool {
+func siteSwitchFailed(q seq) bool {
 	n := q.Master
 	serves := !n.SDown.Down && !q.Unconfirmed() && !n.Info.Handover && (n.Info.NoLoss.Leads || n.InfoAt.IsZero())
-	return q.standbySiteBehind() && (!serves || q.expired(q.run.began.Add(cmp.Or(q.Claim().Timeout, SiteCatchUp))))
+	return standbySiteBehind(q) && (!serves || q.expired(q.run.began.Add(cmp.Or(q.Claim().Timeout, SiteCatchUp))))
 }
 
-func (q *Sequence) abortSiteSwitch() state.Body {
+func abortSiteSwitch(q seq) state.Body {
 	return state.Abort{Stand: q.precondition(), Why: state.AbortStandbyBehind, Candidates: q.candidates()}
 }
 
 // isRemote reports whether n is a standby, and the failover stays within the active site. No step waits for it.
-func (q *Sequence) isRemote(n *monitor.Server) bool {
-	return q.IsAsyncStandby(n) && !q.Settings().ZoneRules().IsAsync(q.Claim().Zone)
+func isRemote(q seq, n *monitor.Server) bool {
+	return n.IsAsyncStandby(q.Settings()) && !q.Settings().ZoneRules().IsAsync(q.Claim().Zone)
 }

@@ -61,8 +61,8 @@ var table = [...]transition{
 
 	// Select the target (select.go). A distant standby site first joins the in-sync set (sites.go).
 	{claimed, seq.masterReturned, nil, seq.abortForReturn, idle},
-	{claimed, seq.siteSwitchFailed, nil, seq.abortSiteSwitch, idle},
-	{claimed, seq.standbySiteBehind, nil, nil, stay},
+	{claimed, siteSwitchFailed, nil, abortSiteSwitch, idle},
+	{claimed, standbySiteBehind, nil, nil, stay},
 	{claimed, seq.offsetsMissing, seq.requestOffsets, nil, proceed},
 	{claimed, seq.awaitingOffsets, nil, nil, stay},
 	{claimed, seq.noEligibleReplica, nil, seq.abortWithoutReplica, idle},

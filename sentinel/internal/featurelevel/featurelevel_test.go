@@ -32,7 +32,7 @@ func TestGate(t *testing.T) {
 		{body: failover.ReclaimNoLoss{Settings: alone.Masters[0].Settings}, oldest: Consistency - 1},
 		{body: failover.Desire{}, oldest: Desired - 1},
 	} {
-		g := Gate{Required: Required(&c.state), MemberBelow: func(level int) string {
+		g := Gate{Master: func(string) *failover.Master { return nil }, Required: Required(&c.state), MemberBelow: func(level int) string {
 			if c.oldest < level {
 				return "old:1"
 			}
@@ -40,6 +40,24 @@ func TestGate(t *testing.T) {
 		}}
 		if reason := g.UnsupportedReason(failover.Command{Body: c.body}); (reason == "") != c.allowed {
 			t.Errorf("case %d: %q", i, reason)
+		}
+	}
+}
+
+func TestSitesNeedEveryMember(t *testing.T) {
+	shard := &failover.Master{Shard: &failover.Shard{}}
+	for _, b := range []failover.Body{
+		failover.Set{Edits: []failover.Edit{{Option: "Distant-Zones", Values: []string{"west"}}}},
+		failover.Monitor{Settings: failover.Settings{DistantZones: "west"}},
+		failover.Migrate{},
+	} {
+		for _, oldest := range []int{Consistency, Sites} {
+			g := Gate{Master: func(string) *failover.Master { return shard }, MemberBelow: func(level int) string {
+				return map[bool]string{true: "old:1"}[oldest < level]
+			}}
+			if why := g.UnsupportedReason(failover.Command{Body: b}); (why == "") != (oldest == Sites) {
+				t.Errorf("%T at level %d: %q", b, oldest, why)
+			}
 		}
 	}
 }
