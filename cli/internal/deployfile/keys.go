@@ -127,6 +127,9 @@ func (p *parser) checkWhole() error {
 		if quorum, _ := strconv.Atoi(set.Settings["quorum"]); quorum > len(p.Hosts) {
 			return fmt.Errorf("%d hosts cannot reach a quorum of %d", len(p.Hosts), quorum)
 		}
+		if err := checkSites(p.Hosts, &set); err != nil {
+			return fmt.Errorf("the set %s: distant-zones %w", set.Name, err)
+		}
 	}
 	spec := p.Spec()
 	if err := spec.Validate(); err != nil {
