@@ -34,7 +34,7 @@ func (ck *checker) checkPath() {
 
 func (ck *checker) reportGoneProxy(p *topology.Proxy) {
 	f := ck.report(KindProxyGone, p.Addr, fmt.Sprintf("The proxy %s has vanished without shutting down, or cannot reach %s. It was last seen at %s, with %s.",
-		p.Addr, cmp.Or(ck.f.Via, "this sentinel"), human.Time(p.LastSeen), plural.Count(p.Clients, "client"))).
+		p.Label(), cmp.Or(ck.f.Via, "this sentinel"), human.Time(p.LastSeen), plural.Count(p.Clients, "client"))).
 		advise("Check that it is running and not frozen, and the network from its host to the sentinels.")
 	if slices.ContainsFunc(ck.f.Proxies, func(live topology.Proxy) bool { return live.Addr == p.Addr }) {
 		return
@@ -121,7 +121,7 @@ func (ck *checker) checkProbes() {
 		case explained || ck.hasAbout(p.Addr, KindProxy, KindProxyLink):
 			continue
 		case succeeding || p.Probe.Result == proxymsg.ResultUnreachable:
-			ck.reportProxy(KindProxy, p, fmt.Sprintf("Writes through the proxy %s fail: %s.", p.Addr, probeFault(p))).
+			ck.reportProxy(KindProxy, p, fmt.Sprintf("Writes through the proxy %s fail: %s.", p.Label(), probeFault(p))).
 				advise("Check its log file, and the network from its host to the master.")
 			continue
 		case whole == nil:

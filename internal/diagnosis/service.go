@@ -292,7 +292,7 @@ func (ck *checker) checkProxies() {
 		if p.Master != ck.f.Master.Addr {
 			reason = "it routes to " + cmp.Or(p.Master, "no server") + " instead of the master"
 		}
-		ck.reportProxy(KindProxy, &p, fmt.Sprintf("The proxy %s does not serve its clients: %s.", p.Addr, reason)).
+		ck.reportProxy(KindProxy, &p, fmt.Sprintf("The proxy %s does not serve its clients: %s.", p.Label(), reason)).
 			advise("Check its log file, and the network from its host to the master and the sentinels.")
 	}
 }

@@ -61,6 +61,8 @@ func (ck *checker) subjectOf(r *topology.Report) string {
 	switch {
 	case r.Role == topology.RoleBackup:
 		return "The backup process for " + r.Addr
+	case r.Role == topology.RoleProxy:
+		return "The proxy " + (&topology.Proxy{Addr: r.Addr, Name: reporter(ck.f, r).addr}).Label()
 	case r.Role != topology.RoleServer:
 		return strings.TrimSpace("The " + r.Role + " " + r.Addr)
 	case r.Addr == ck.f.Master.Addr:

@@ -77,15 +77,9 @@ func (p *process) watchLifecycle(ctx context.Context, check func(context.Context
 		}
 		recorder.Record(info.SignalLastExit, class, info.Example{Text: "Its previous run ended: " + e.Reason})
 	}
+	unit, root := startcheck.FindUnit(systemd.UnitDirs(), os.Args), os.DirFS("/")
 	if check != nil {
-		unit, root := startcheck.FindUnit(systemd.UnitDirs(), os.Args), os.DirFS("/")
 		go recorder.CheckStart(ctx, func(ctx context.Context) error {
-			if name := unit.Disabled(); name != "" && os.Getenv("INVOCATION_ID") != "" {
-				// Older tools take this class for a hint, so that it prevents no restart.
-				recorder.Hold(info.SignalNotEnabled, info.SignalProbe, info.Example{File: name, Text: "its unit is not enabled"})
-			} else {
-				recorder.Release(info.SignalNotEnabled)
-			}
 			return cmp.Or(check(ctx), unit.Check(ctx, p.binary), pressure.CheckTaskLimit(root))
 		})
 		go recorder.WatchHost(ctx, root)
@@ -96,6 +90,7 @@ func (p *process) watchLifecycle(ctx context.Context, check func(context.Context
 			case <-tick:
 				p.exit.Refresh()
 				p.checkUnixSocket(recorder)
+				checkEnabled(recorder, unit)
 			case <-ctx.Done():
 				return
 			}
@@ -113,5 +108,15 @@ func (p *process) checkUnixSocket(recorder *signals.Recorder) {
 		recorder.Hold(info.SignalUnixSocket, info.SignalWarning, info.Example{File: fscheck.Abs(p.unixSocket), Text: "its Unix socket was deleted or replaced"})
 	} else {
 		recorder.Release(info.SignalUnixSocket)
+	}
+}
+
+// checkEnabled holds a signal while the unit that has started the process would not start at boot.
+func checkEnabled(recorder *signals.Recorder, unit *startcheck.Unit) {
+	if name := unit.Disabled(); name != "" && os.Getenv("INVOCATION_ID") != "" {
+		// Older tools take this class for a hint, so that it prevents no restart.
+		recorder.Hold(info.SignalNotEnabled, info.SignalProbe, info.Example{File: name, Text: "its unit is not enabled"})
+	} else {
+		recorder.Release(info.SignalNotEnabled)
 	}
 }

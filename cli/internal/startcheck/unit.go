@@ -110,7 +110,7 @@ func checkAccount(settings map[string]string) error {
 // Disabled returns the name of the unit if no target wants it, so that it would not start at boot. u may be nil.
 func (u *Unit) Disabled() string {
 	if u == nil || slices.ContainsFunc(u.dirs, func(dir string) bool {
-		links, _ := filepath.Glob(filepath.Join(dir, "*.*", u.name)) // in a directory such as multi-user.target.wants
+		links, _ := filepath.Glob(filepath.Join(dir, "*.*s", u.name)) // in TARGET.wants or TARGET.requires
 		return len(links) > 0
 	}) {
 		return ""
