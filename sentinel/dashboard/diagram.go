@@ -43,7 +43,7 @@ func diagramOf(m overview.Master) diagram {
 	d := diagram{NoLoss: f.Copies, Backup: m.Backup,
 		Master: box{ID: "node-" + m.Addr, Class: "master", Role: "Master", Addr: m.Addr, Zone: f.Master.Info.Placement.Zone, Tone: "ok", State: "up"}}
 	if m.Up {
-		d.Master.Detail = fmt.Sprintf("%s commands/s · %s clients · %s", countText(m.Ops), countText(m.Clients), bytesText(m.Memory))
+		d.Master.Detail = fmt.Sprintf("%s commands/s · %s %s · %s", countText(m.Ops), countText(m.Clients), plural.Form(int(m.Clients), "client", "clients"), bytesText(m.Memory))
 	} else {
 		d.Master.Tone, d.Master.State = "bad", downText(m.Trouble)
 	}
