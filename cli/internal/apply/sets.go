@@ -22,9 +22,9 @@ import (
 	"github.com/vedette-ha/vedette/internal/info"
 	"github.com/vedette-ha/vedette/internal/reference"
 	"github.com/vedette-ha/vedette/internal/reference/bundle"
+	"github.com/vedette-ha/vedette/internal/resume"
 	"github.com/vedette-ha/vedette/internal/text/conf"
 	"github.com/vedette-ha/vedette/internal/text/human"
-	"github.com/vedette-ha/vedette/proxy"
 )
 
 // This file has the steps that add, reshard and remove instances. Each can be interrupted, and run again.
@@ -209,11 +209,16 @@ func (e *executor) checkInSync(ctx context.Context, p *admin.Snapshot, i bundle.
 			return fmt.Errorf("the replica %s is not in sync", addr)
 		}
 	}
-	v, err := e.live.Sentinel(ctx, leaderOf(p), "SENTINEL", "MASTER", m.Name)
-	if state, _ := v.Lookup("no-loss-state"); !slices.Contains([]string{"", "safe", "degraded"}, state.Text()) {
-		return fmt.Errorf("no-loss mode of %s is %s", m.Name, state.Text())
+	reports := e.live.Find(ctx, m.Name).Members
+	if len(reports) == 0 {
+		return fmt.Errorf("no sentinel reports %s", m.Name)
 	}
-	return err
+	for _, r := range reports {
+		if state := r.Field("no-loss-state"); !slices.Contains([]string{"", "safe", "degraded"}, state) {
+			return fmt.Errorf("no-loss mode of %s is %s", m.Name, state)
+		}
+	}
+	return nil
 }
 
 func (e *executor) join(ctx context.Context, step plan.Step) error {
@@ -326,13 +331,13 @@ func (e *executor) holdTimeout() (hold time.Duration) {
 	known := 0
 	for _, h := range e.state.Hosts {
 		if u, exists := h.Units[service.Proxy]; exists {
-			hold, known = max(hold, cmp.Or(u.Hold, proxy.DefaultHoldTimeout)), known+1
+			hold, known = max(hold, cmp.Or(u.Hold, shards.DefaultHoldTimeout)), known+1
 		}
 	}
 	if known < max(len(e.File.Applications), len(e.state.Live.Proxies)) {
-		return proxy.MaxHoldTimeout
+		return resume.Retention // no receipt lasts longer
 	}
-	return cmp.Or(hold, proxy.DefaultHoldTimeout)
+	return cmp.Or(hold, shards.DefaultHoldTimeout)
 }
 
 func (e *executor) withdraw(ctx context.Context, step plan.Step) error {
