@@ -43,8 +43,21 @@ func manualSets() (pages, events hosts.Set) {
 	return hosts.Set{Name: "pages", Addr: "127.0.0.1:6381"}, hosts.Set{Name: "events", Addr: "127.0.0.1:6382", Sharded: true}
 }
 
-// The sample that CI runs: a set in use gains a cache and a sharded set, and loses the cache.
+// The sample that CI runs: a replica set, a cache and shards on the same hosts.
 func TestSets(t *testing.T) {
+	pages, events := manualSets()
+	f := applyLayout(t, harness.CodeOf(t, "how-to/sets.md", "Adding a set", "yaml")[0])
+	for _, set := range []hosts.Set{{Addr: hosts.LocalProxy}, pages, events} {
+		f.Run(fill(set, "of"+set.Name), isFilled(set, "of"+set.Name))
+	}
+	f.Fails(cliOf(hosts.Set{Addr: pages.Addr})+" ping", "WRONGPASS")
+	f.AwaitOutput("vedette apply --dry-run", "Nothing to change")
+	f.AwaitOutput(harness.CodeOf(t, "how-to/sets.md", "Adding a set", "sh")[0], "maxmemory-policy allkeys-lru")
+}
+
+// A set in use gains a cache and a sharded set, and loses the cache.
+func TestSetsComeAndGo(t *testing.T) {
+	harness.NeedAllProcedures(t)
 	text := harness.CodeOf(t, "how-to/sets.md", "Adding a set", "yaml")[0]
 	first, others, _ := strings.Cut(text, "  pages")
 	pages, events := manualSets()
@@ -52,9 +65,7 @@ func TestSets(t *testing.T) {
 	app := f.StartApplication("app1")
 	edit(f, first, first+"  pages"+others)
 	applied(f, "vedette apply --yes")
-	f.Run(harness.CodeOf(t, "how-to/sets.md", "Adding a set", "sh")...)
 	f.Run(fill(pages, "page"), fill(events, "event"), isFilled(pages, "page"))
-	f.Fails(cliOf(hosts.Set{Addr: pages.Addr})+" ping", "WRONGPASS")
 	edit(f, "pages:", "#")
 	f.Run("vedette apply --yes", isFilled(events, "event"), "ls hosts/10.0.0.2/var/lib/vedette/removed/pages.*/server.conf")
 	harness.Equal(t, len(f.Units("10.0.0.2")), 4)
@@ -149,7 +160,7 @@ sets:
 		awaitBackedUp(f, "$SHARE/orders", "last", "rebuilt")
 	})
 	f.Step("drill", func(_ *testing.T, f *hosts.Fleet) {
-		f.Run("vedette drill --master jobs --yes", "vedette drill --master orders/2 --yes")
+		f.Run("vedette drill run switchover --master jobs --yes", "vedette drill run switchover --master orders/2 --yes")
 	})
 }
 

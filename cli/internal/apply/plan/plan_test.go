@@ -159,6 +159,9 @@ func TestGoldenPlans(t *testing.T) {
 // each procedure at every point within its steps.
 func TestEveryInterruption(t *testing.T) {
 	for _, c := range scenarios() {
+		if strings.HasPrefix(c.name, "installed sets") && !strings.HasSuffix(c.name, "a shard") {
+			continue // they are slow, and TestGeneratedLayoutsConverge interrupts them
+		}
 		t.Run(c.name, func(t *testing.T) {
 			for point, left := 1, 0; left <= 0; point++ {
 				w, g := c.start(t)
