@@ -59,11 +59,30 @@ func failOver(c *cli.Context, d *admin.Deployment, std Streams) error {
 	if c.IsSet("zone") {
 		return failOverToZone(c, d, std)
 	}
+	if c.Bool("here") && !c.IsSet("to") {
+		return failOverHere(c, d, std)
+	}
 	p, m, err := inspectMaster(c, d)
 	if err != nil {
 		return err
 	}
 	return failOverMaster(c, d, std, p, m)
+}
+
+// failOverHere moves every selected master that runs on this host, as before its reboot.
+func failOverHere(c *cli.Context, d *admin.Deployment, std Streams) error {
+	p, _, err := inspectMaster(c, d)
+	if err != nil { // there may be several
+		if p = d.Inspect(c.Context); len(p.Masters) < 2 {
+			return err
+		}
+	}
+	for i := range p.Masters {
+		if err := failOverMaster(c, d, std, p, &p.Masters[i]); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // failOverToZone moves every selected master to --zone. It skips those that are there already, so an

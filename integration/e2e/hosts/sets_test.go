@@ -103,7 +103,7 @@ func TestSetsProcedures(t *testing.T) {
 	f.Step("tools", func(_ *testing.T, f *hosts.Fleet) {
 		f.Run("vedette restart --yes --host 10.0.0.1 --only servers", "vedette init --update | grep 'already up to date'",
 			"vedette config set maxclients 5000 --master events; vedette config diff --master events",
-			hosts.On("10.0.0.1", "vedette check-start server /var/lib/vedette/sets/events-2/server.conf"))
+			hosts.On("10.0.0.1", "vedette check-start server /var/lib/vedette/sets/events-2/server.conf; vedette failover --here --yes"))
 	})
 	for _, app := range apps {
 		app.Verify()
