@@ -180,6 +180,13 @@ func (e *executor) readLive(ctx context.Context) (live *plan.Live, err error) {
 			live.Instances[i] = e.readReplicaSet(ctx, i, m, live)
 		}
 	}
+	for _, member := range e.File.Hosts {
+		if h := e.state.Hosts[member.Name]; member.Manual && !member.Witness && h.Responding > 0 { // it has no survey
+			s, _ := e.serverInfo(ctx, bundle.Addr(member.Name, e.dir.Spec.Instances()[0].Port))
+			h.Memory = s.MemorySystem
+			e.state.Hosts[member.Name] = h
+		}
+	}
 	for i := range p.Sentinels {
 		n := &p.Sentinels[i]
 		live.Up[hostOf(n.Addr)] += bit.Of(n.Up)

@@ -141,7 +141,10 @@ func (e *executor) monitor(ctx context.Context, p *admin.Snapshot, i bundle.Inst
 		if name = i.Monitored(); first == nil || p.Master(bundle.Instance{Set: i.Set, Shard: i.Shard - 1}.Monitored()) == nil {
 			return errors.New("the sentinels do not supervise the previous shard yet")
 		}
-		err = e.cluster().Add(ctx, first.Addr, []string{master}, shards.Role{})
+		// The shard inherits only the options that are in effect.
+		if err = e.checkInSync(ctx, p, e.view(i.Set).Instances()[0]); err == nil {
+			err = e.cluster().Add(ctx, first.Addr, []string{master}, shards.Role{})
+		}
 	}
 	if err == nil && i.Shard > 0 {
 		err = e.addReplicas(ctx, i, master)
@@ -216,6 +219,9 @@ func (e *executor) checkInSync(ctx context.Context, p *admin.Snapshot, i bundle.
 	for _, r := range reports {
 		if state := r.Field("no-loss-state"); !slices.Contains([]string{"", "safe", "degraded"}, state) {
 			return fmt.Errorf("no-loss mode of %s is %s", m.Name, state)
+		}
+		if pending := r.Field("not-in-force"); pending != "" {
+			return errors.New("a setting is not in effect yet: " + pending)
 		}
 	}
 	return nil
