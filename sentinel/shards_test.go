@@ -156,3 +156,27 @@ func TestManyShardsDie(t *testing.T) {
 		t.Logf("%d of %d masters were replaced after %v", len(c.sets)/10, len(c.sets), took)
 	})
 }
+
+// Only the next shard's name registers a shard. Any other is that of an ordinary master, as before.
+func TestMonitorRegistersAnEmptyShard(t *testing.T) {
+	withShards(t, 3, func(w *testEnv, c *fakeCluster) {
+		x := w.sentinels[0]
+		if _, err := x.do("SENTINEL MONITOR orders/4 " + c.sets[1].nodes[0].ip + " 6379 2"); !strings.Contains(fmt.Sprint(err), "belongs to the shard") {
+			t.Errorf("the master of another shard: %v", err)
+		}
+		for _, arguments := range []string{"orders/9 10.9.9.9 6379 2", "orders/4 10.9.9.4 6379 2"} {
+			if _, err := x.do("SENTINEL MONITOR " + arguments); err != nil {
+				t.Fatal(err)
+			}
+		}
+		w.await(time.Second, "one shard without slots", func() bool {
+			var empty []string
+			x.eachShard(func(m *failover.Master) {
+				if m.Shard != nil && m.Shard.Slots == "" {
+					empty = append(empty, m.Name)
+				}
+			})
+			return slices.Equal(empty, []string{"orders/4"})
+		})
+	})
+}
