@@ -17,8 +17,8 @@ import (
 	"github.com/vedette-ha/vedette/internal/reference/loopback"
 )
 
-// The sides of this suite.
-const oneSite, asyncSite, syncSite = "one-site", "distant", "synchronous"
+// The sides of this suite. nearSite is a standby without the delay, which shows the cost of sharing the CPUs.
+const oneSite, nearSite, asyncSite, syncSite = "one-site", "near", vedetteSide, "synchronous"
 
 const siteRoundTrip = 50 * time.Millisecond
 
@@ -39,7 +39,7 @@ func standbySuite() suite {
 }
 
 func runStandby(ctx context.Context, b *bench) error {
-	order := []string{oneSite, asyncSite, syncSite}
+	order := []string{oneSite, nearSite, asyncSite, syncSite}
 	for pair := range b.pairs {
 		for i := range order {
 			side := order[(pair+i)%len(order)]
@@ -90,7 +90,10 @@ func (b *bench) addSite(ctx context.Context, set *loopback.Set, side string) err
 	if err != nil {
 		return err
 	}
-	set.Relays = append(set.Relays, loopback.StartRelay(distantListener{ln}, master.Addr(), nil))
+	if side != nearSite {
+		ln = distantListener{ln}
+	}
+	set.Relays = append(set.Relays, loopback.StartRelay(ln, master.Addr(), nil))
 	// Each step is repeated until it succeeds. After a timeout, the rest is skipped.
 	until := func(f func() error) {
 		if err == nil {
@@ -125,7 +128,7 @@ func (b *bench) addSite(ctx context.Context, set *loopback.Set, side string) err
 		send(p, "NOLOSS", "FOLLOW", term, child.Host, ln.Addr().(*net.TCPAddr).Port)
 		await(p, "master_link_status:up", 1)
 	}
-	if await(master, "copy=in", 4); side == asyncSite {
+	if await(master, "copy=in", 4); side != syncSite {
 		configure("distant-zones", "west")
 		await(master, "copy=standby", 2)
 	}
@@ -208,12 +211,13 @@ func (c *distantConn) deliver() {
 }
 
 func reportStandby(t *table, j *journal, cases []benchCase) {
-	t.head = []string{"latency, ms", "one site", "distant standby", "synchronous", "distant/one"}
+	t.head = []string{"latency, ms", "one site", "standby, 0 ms", "standby, 50 ms", "in sync, 50 ms", "50 ms/one site", "50 ms/0 ms"}
 	for _, c := range cases {
 		for _, quantile := range []string{"p50", "p99"} {
 			if metric := quantile + "_ms"; j.pairs(c.name) > 0 {
 				median := func(side string) string { return formatMedian(j.values(c.name, side, metric), 2) }
-				t.row(c.title+": "+quantile, median(oneSite), median(asyncSite), median(syncSite), formatQuartiles(j.ratiosBetween(c.name, asyncSite, oneSite, metric), 2))
+				t.row(c.title+": "+quantile, median(oneSite), median(nearSite), median(asyncSite), median(syncSite),
+					formatQuartiles(j.ratiosBetween(c.name, asyncSite, oneSite, metric), 2), formatQuartiles(j.ratiosBetween(c.name, asyncSite, nearSite, metric), 2))
 			}
 		}
 	}
