@@ -9,6 +9,7 @@ import (
 	"github.com/vedette-ha/vedette/failover/internal/clock"
 	"github.com/vedette-ha/vedette/failover/internal/monitor"
 	"github.com/vedette-ha/vedette/failover/internal/promotion"
+	"github.com/vedette-ha/vedette/failover/internal/state"
 	"github.com/vedette-ha/vedette/internal/topology"
 )
 
@@ -24,7 +25,7 @@ func (m *Machine) Facts(now time.Time, name string) *topology.Set {
 		Master: m.serverFacts(now, w, w.Master), Undecided: m.decisionBlocker(now, w), Held: m.suppressionFacts(now, w),
 		Contested: slices.Contains(m.quorum.Contested, name), Foreign: m.quorum.Strangers,
 		NotInForce: m.NotInForce(name), Copies: m.noLossFacts(w), Sentinels: m.sentinelFacts(now, w),
-		Zones: w.Settings().ZoneRules(), Detection: w.Detection(), Migration: w.Agreed.Migration.Status(),
+		Zones: w.Settings().ZoneRules(), Detection: w.Detection(), Migration: state.MigrationInto(m.state, &w.Agreed).Status(),
 	}
 	if w.Agreed.Shard != nil {
 		f.Cluster = w.Agreed.Shard.Cluster

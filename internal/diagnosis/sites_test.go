@@ -22,7 +22,7 @@ func TestSites(t *testing.T) {
 			s.Info.NoLoss.Sites, s.Async = "none", f.Zones.IsAsync(s.Info.Placement.Zone)
 		}
 		edit(&f.Replicas[2])
-		ck := &checker{shell: shell{f: f}}
+		ck := newChecker(f)
 		if checkSites(ck); len(ck.found) != min(len(want), 1) || want != "" && !strings.Contains(ck.found[0].Cause, want) {
 			t.Errorf("want %q, got %+v", want, ck.found)
 		}

@@ -25,3 +25,13 @@ func (b Migrate) apply(a *Agreed, _ Command) Result {
 		return Result{}
 	}
 }
+
+// MigrationInto returns the record of the migration that concerns m, or nil. One shard holds that of its cluster.
+func MigrationInto(a *Agreed, m *Master) *cutover.Record {
+	for i := 0; m.Shard != nil && i < len(a.Masters); i++ {
+		if other := &a.Masters[i]; other.Migration != nil && other.Group() == m.Group() {
+			return other.Migration
+		}
+	}
+	return m.Migration
+}

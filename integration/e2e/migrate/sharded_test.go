@@ -37,6 +37,9 @@ func TestLongMigrateIntoShards(t *testing.T) {
 	run := set.StartTool("migrate", "run", source.Addr())
 	awaitReady(set)
 	awaitOutput(t, run, "eval, mset")
+	if out := target.must(set.Sentinels[0], "SENTINEL", "FACTS", harness.MasterName+"/2"); !strings.Contains(out, `"Migration":`) {
+		t.Errorf("a shard does not know of the migration:\n%s", out)
+	}
 	w := startWriter(t, []*harness.Process{source}, target.nodes, logs()...)
 	want(t, source, "MSET a 10 b 20", "OK")
 	want(t, target.master("b"), "GET b", "20")
