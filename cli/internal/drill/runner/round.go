@@ -36,6 +36,15 @@ func (s *Session) round(ctx, work context.Context, sc drill.Scenario, last bool,
 		return false
 	case <-time.After(warmUp):
 	}
+	awaitWrites := func() {
+		s.probe.AwaitWrites(ctx, time.Duration(r.Objectives.MaxOutage))
+		if s.proxied != nil {
+			s.proxied.AwaitWrites(ctx, time.Duration(r.Objectives.MaxOutage))
+		}
+	}
+	if awaitWrites(); ctx.Err() != nil { // on a busy host, connecting can outlast the warm-up
+		return false
+	}
 	start := s.start
 	if len(s.report.Rounds) > 0 {
 		start = s.d.Inspect(work)
@@ -51,10 +60,7 @@ func (s *Session) round(ctx, work context.Context, sc drill.Scenario, last bool,
 	out := m.Outcome()
 	if out.Failure == "" { // the outage lasts until clients write again, which may be after recovery
 		s.screen.Progress("waiting for the clients to write")
-		s.probe.AwaitWrites(ctx, time.Duration(r.Objectives.MaxOutage))
-		if s.proxied != nil {
-			s.proxied.AwaitWrites(ctx, time.Duration(r.Objectives.MaxOutage))
-		}
+		awaitWrites()
 	}
 	ended := time.Now()
 	s.screen.Progress("verifying writes")
