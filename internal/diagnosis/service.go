@@ -233,7 +233,7 @@ func (ck *checker) checkNetwork() {
 		fault = "is congested or has high latency"
 	}
 	where, about := "between "+cmp.Or(first.from, "this sentinel")+" and "+first.to, first.to
-	if host, ok := comminspect(paths); ok {
+	if host, ok := commonHost(paths); ok {
 		where, about = "of the host "+host, ck.mainProcessOn(host)
 	}
 	var affected []string
@@ -246,7 +246,7 @@ func (ck *checker) checkNetwork() {
 }
 
 // commonHost returns the only host that is an end of every path.
-func comminspect(paths []slowPath) (host string, ok bool) {
+func commonHost(paths []slowPath) (host string, ok bool) {
 	ends := slices.Compact([]string{hostOf(paths[0].from), hostOf(paths[0].to)})
 	ends = slices.DeleteFunc(ends, func(host string) bool {
 		return slices.ContainsFunc(paths, func(p slowPath) bool { return hostOf(p.from) != host && hostOf(p.to) != host })
