@@ -28,7 +28,7 @@ func outsizedTypes() map[string]typeSize {
 		"failover.Machine":                     {206, 36},
 		"failover/internal/monitor.ReplicaSet": {118, 19},
 		"failover/internal/sequence.Sequence":  {135, 14},
-		"internal/diagnosis.checker":           {177, 4},
+		"internal/diagnosis.checker":           {149, 3},
 		"proxy/internal/session.Session":       {134, 24},
 		"replication.Node":                     {210, 20},
 		"sentinel.Sentinel":                    {106, 44},

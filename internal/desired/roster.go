@@ -2,7 +2,6 @@ package desired
 
 import (
 	"fmt"
-	"net"
 	"slices"
 	"strings"
 )
@@ -41,7 +40,7 @@ func (r Roster) Equal(other Roster) bool {
 // check keeps other services out of the commands that findings offer.
 func (r Roster) check() error {
 	for _, p := range r.Processes {
-		if _, _, err := net.SplitHostPort(p.Addr); err != nil || strings.HasPrefix(p.Addr, "-") || !strings.HasPrefix(p.Unit, "vedette-") {
+		if !strings.Contains(p.Addr, ":") || strings.HasPrefix(p.Addr, "-") || !strings.HasPrefix(p.Unit, "vedette-") {
 			return fmt.Errorf("the roster has an invalid address or unit: %.80q, %.80q", p.Addr, p.Unit)
 		}
 	}

@@ -2,12 +2,12 @@ package diagnosis
 
 import (
 	"fmt"
-	"path"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/info"
+	"github.com/vedette-ha/vedette/internal/text/glob"
 	"github.com/vedette-ha/vedette/internal/text/human"
 	"github.com/vedette-ha/vedette/internal/topology"
 )
@@ -55,7 +55,7 @@ func canCause(set *topology.Set, c *topology.Change, f *Finding) bool {
 		return strings.HasPrefix(strings.TrimPrefix(c.Text, "user "), f.topic+" ")
 	}
 	return nearby && slices.ContainsFunc(suspects(), func(s suspect) bool {
-		return s.effect(f) && slices.ContainsFunc(strings.Fields(s.changes), func(pattern string) bool { ok, _ := path.Match(pattern, what); return ok })
+		return s.effect(f) && slices.ContainsFunc(strings.Fields(s.changes), func(pattern string) bool { return glob.Match(pattern, what) })
 	})
 }
 

@@ -7,10 +7,9 @@ import (
 	"strings"
 	"time"
 
-	"golang.org/x/mod/semver"
-
 	"github.com/vedette-ha/vedette/internal/text/human"
 	"github.com/vedette-ha/vedette/internal/text/plural"
+	"github.com/vedette-ha/vedette/internal/text/release"
 	"github.com/vedette-ha/vedette/internal/text/shellquote"
 	"github.com/vedette-ha/vedette/internal/topology"
 )
@@ -66,7 +65,7 @@ func checkVersions(ck *checker) {
 	if len(hosts) < 2 {
 		return
 	}
-	slices.SortFunc(versions, func(a, b string) int { return cmp.Or(semver.Compare("v"+a, "v"+b), cmp.Compare(a, b)) })
+	slices.SortFunc(versions, func(a, b string) int { return cmp.Or(release.Compare(a, b), cmp.Compare(a, b)) })
 	wanted, health, advice := ck.f.Config.Roster.Version, Degraded, "To finish the upgrade, run vedette apply."
 	if wanted == "" {
 		health, advice = Healthy, "Install the same version everywhere, and restart the processes that still run the other."

@@ -67,9 +67,14 @@ func (ck *checker) checkReplicaSet() {
 		ck.checkSyncLoop(m, subject)
 		budgetOf(ck.f.Servers()...).check(ck, m, subject)
 	}
-	if m := &ck.f.Master; !faulty && m.Info.Known() && m.LacksReplicas() {
+	if !faulty && m.Info.Known() && m.LacksReplicas() {
 		ck.reportMinReplicas(m, subject)
 	}
+	ck.checkWholeSet()
+}
+
+// checkWholeSet runs the checks that need the findings about all processes.
+func (ck *checker) checkWholeSet() {
 	ck.checkAwaited()
 	ck.checkNoLoss()
 	ck.checkReadiness()

@@ -9,17 +9,13 @@ import (
 	"github.com/vedette-ha/vedette/internal/reference"
 	"github.com/vedette-ha/vedette/internal/reference/bundle"
 	"github.com/vedette-ha/vedette/internal/text/bit"
+	"github.com/vedette-ha/vedette/internal/text/release"
 )
 
 // This file plans upgrades, and the other changes that need a restart.
 
 // IsOlder reports whether the release of version a precedes that of b. It is false if either is unknown.
-func IsOlder(a, b string) bool {
-	var x, y [3]int
-	_, errA := fmt.Sscanf(a, "%d.%d.%d", &x[0], &x[1], &x[2])
-	_, errB := fmt.Sscanf(b, "%d.%d.%d", &y[0], &y[1], &y[2])
-	return errA == nil && errB == nil && slices.Compare(x[:], y[:]) < 0
-}
+func IsOlder(a, b string) bool { return release.Compare(a, b) < 0 }
 
 // firstHandover is the first release whose proxy keeps its connections across a restart.
 const firstHandover = "0.3.0"
