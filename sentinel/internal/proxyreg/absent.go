@@ -1,11 +1,14 @@
 package proxyreg
 
 import (
+	"cmp"
+	"maps"
 	"net"
 	"slices"
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/desired"
+	"github.com/vedette-ha/vedette/internal/text/bit"
 	"github.com/vedette-ha/vedette/internal/topology"
 )
 
@@ -19,20 +22,36 @@ func (reg *Registry) Absent(name string, roster desired.Roster) (list []topology
 		return nil
 	}
 	g := reg.ensureGroup(name)
-	var candidates []*Registration // the running ones first
-	for _, p := range reg.List(name) {
-		if r := g.members[p.ID]; p.OfApplication() {
-			candidates = append(candidates, r)
+	proxies := slices.DeleteFunc(slices.Clone(roster.Processes), func(p desired.Process) bool { return p.Role != topology.RoleProxy })
+	listed := map[string]bool{}
+	for _, p := range proxies {
+		listed[p.Addr] = true
+	}
+	running := slices.SortedFunc(maps.Values(reg.Live(name)), func(a, b *Registration) int {
+		return cmp.Or(bit.Of(b.Local)-bit.Of(a.Local), cmp.Compare(a.Host, b.Host), a.Port-b.Port, cmp.Compare(a.ID, b.ID))
+	})
+	g.gone = slices.DeleteFunc(g.gone, func(r *Registration) bool {
+		return r.name != "" && !listed[r.name] || r.name == "" && time.Since(r.at) > goneFor // the operator has removed the former
+	})
+	ended := slices.Clone(g.gone)
+	slices.Reverse(ended)
+	for _, r := range slices.Concat(running, ended) {
+		if listed[r.name] {
+			r.name = ""
 		}
 	}
-	g.gone = slices.DeleteFunc(g.gone, func(r *Registration) bool {
-		_, listed := roster.Find(topology.RoleProxy, r.name)
-		return r.name != "" && !listed || r.name == "" && time.Since(r.at) > goneFor // the operator has removed the former
-	})
-	for _, r := range slices.Backward(g.gone) {
-		candidates = append(candidates, r)
+	taken := map[*Registration]bool{}
+	assign := func(candidates []*Registration, id identity) { proxies = id.assign(proxies, candidates, taken) }
+	byAddress := identity{func(r *Registration) string { return r.Host }, hostOf}
+	byHostname := identity{func(r *Registration) string { return r.Hostname }, func(p desired.Process) string { return p.Hostname }}
+	for _, candidates := range [][]*Registration{running, ended} {
+		assign(candidates, byAddress)
+		assign(candidates, byHostname)
 	}
-	for _, p := range assign(roster, candidates) {
+	// An older version sends no host name.
+	assign(slices.DeleteFunc(slices.Concat(running, ended), func(r *Registration) bool { return !r.Local }),
+		identity{byHostname.ofRegistration, func(desired.Process) string { return "" }})
+	for _, p := range proxies {
 		if time.Since(g.created) >= registerWithin {
 			list = append(list, topology.Proxy{ID: p.Addr, Addr: p.Addr, Name: p.Addr, Local: true})
 		}
@@ -47,30 +66,31 @@ func (reg *Registry) Absent(name string, roster desired.Roster) (list []topology
 	return list
 }
 
-// assign names one candidate after each proxy of the roster, and returns the proxies that have none.
-func assign(roster desired.Roster, candidates []*Registration) (unmatched []desired.Process) {
-	unmatched = slices.DeleteFunc(slices.Clone(roster.Processes), func(p desired.Process) bool { return p.Role != topology.RoleProxy })
+// identity is a key by which a registration matches a proxy of the roster.
+type identity struct {
+	ofRegistration func(*Registration) string
+	ofProcess      func(desired.Process) string
+}
+
+// assign names the first free candidate with its key after each proxy, and returns the proxies that have none.
+func (id identity) assign(proxies []desired.Process, candidates []*Registration, taken map[*Registration]bool) []desired.Process {
+	free := map[string][]*Registration{}
 	for _, r := range candidates {
-		if _, listed := roster.Find(topology.RoleProxy, r.name); listed {
-			r.name = ""
+		if key := id.ofRegistration(r); r.Sentinel == "" && !r.Embedded && !taken[r] {
+			free[key] = append(free[key], r)
 		}
 	}
-	for _, matches := range []func(desired.Process, *Registration) bool{
-		func(p desired.Process, r *Registration) bool {
-			host, _, _ := net.SplitHostPort(p.Addr)
-			return r.Host == host
-		},
-		func(p desired.Process, r *Registration) bool { return r.Hostname == p.Hostname },
-		func(_ desired.Process, r *Registration) bool { return r.Hostname == "" }, // an older version
-	} {
-		unmatched = slices.DeleteFunc(unmatched, func(p desired.Process) bool {
-			i := slices.IndexFunc(candidates, func(r *Registration) bool { return r.Sentinel == "" && matches(p, r) })
-			if i >= 0 {
-				candidates[i].name = p.Addr
-				candidates = slices.Delete(candidates, i, i+1)
-			}
-			return i >= 0
-		})
-	}
-	return unmatched
+	return slices.DeleteFunc(proxies, func(p desired.Process) bool {
+		key := id.ofProcess(p)
+		matches := free[key]
+		if len(matches) > 0 {
+			matches[0].name, taken[matches[0]], free[key] = p.Addr, true, matches[1:]
+		}
+		return len(matches) > 0
+	})
+}
+
+func hostOf(p desired.Process) string {
+	host, _, _ := net.SplitHostPort(p.Addr)
+	return host
 }

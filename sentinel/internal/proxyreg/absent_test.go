@@ -50,3 +50,39 @@ func TestAbsentProxies(t *testing.T) {
 		expect("app1:1 true 0;")
 	})
 }
+
+func TestRunningProxyIsNotMissing(t *testing.T) {
+	for name, h := range map[string]proxymsg.Heartbeat{
+		"it also listens for containers": {ID: "new", Host: "172.17.0.1", Port: 1, Hostname: "a"},
+		"it uses another interface":      {ID: "new", Host: "10.1.0.8", Port: 1, Hostname: "a", Local: true},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			reg := newRegistry()
+			register(t, reg, 0, proxymsg.Heartbeat{ID: "old", Host: "10.0.0.8", Port: 1, Hostname: "a", Local: true, Leaving: true})
+			time.Sleep(registerWithin)
+			register(t, reg, 0, h)
+			if got := reg.Absent("m", desired.Roster{Processes: []desired.Process{{Role: "proxy", Addr: "10.0.0.8:1", Hostname: "a"}}}); got != nil {
+				t.Errorf("%s: %+v", name, got)
+			}
+		})
+	}
+}
+
+func TestManyProxiesMayRestartTogether(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		reg := newRegistry()
+		reg.ensureGroup("m")
+		time.Sleep(registerWithin)
+		var roster desired.Roster
+		for i := range 3 * maxGoneProxies {
+			host := fmt.Sprint("app", i)
+			roster.Processes = append(roster.Processes, desired.Process{Role: "proxy", Addr: host + ":1", Hostname: "localhost"})
+			register(t, reg, 0, proxymsg.Heartbeat{ID: host, Host: host, Port: 1, Hostname: "localhost", Local: true})
+		}
+		reg.Absent("m", roster)
+		time.Sleep(GoneAfter - time.Second)
+		if got := reg.Absent("m", roster); got != nil {
+			t.Errorf("%d are missing", len(got))
+		}
+	})
+}

@@ -192,7 +192,11 @@ func (reg *Registry) Gone(name string) (list []topology.Proxy) {
 // noteEnded is called with a registration that has expired. Older proxies cannot say that they are leaving.
 func (g *Group) noteEnded(r *Registration) {
 	if r.Probe != nil && (!r.Leaving || r.Sentinel == "") {
-		g.gone = append(g.gone[max(0, len(g.gone)+1-maxGoneProxies):], r)
+		// The roster bounds those that have a name.
+		if i := slices.IndexFunc(g.gone, func(old *Registration) bool { return old.name == "" }); i >= 0 && len(g.gone) >= maxGoneProxies {
+			g.gone = slices.Delete(g.gone, i, i+1)
+		}
+		g.gone = append(g.gone, r)
 	}
 }
 
