@@ -67,21 +67,25 @@ func explanations() []rule {
 		KindFailedAttempts, KindLinkBreaks)
 	service := faults(KindProxy, KindProxyLink, KindProxyPort, KindWritesFail, KindClientsAffected, KindSlowConnections, KindToolCannotReach)
 	return []rule{
-		{faults(KindHostDown, KindProxyMissing, KindProxyGone), sameHost, either(service, faults(KindProxyGone))},
+		{faults(KindSiteDown), sameSet, faults(KindHostDown, KindUnresponsive, KindSentinelUnresponsive, KindNoMajority, KindWritesBlocked)},
+		{faults(KindProxyMissing, KindProxyGone), sameHost, faults(KindProxyGone, KindClientsAffected)},
 		{faults(KindHostDown), sameHost, anything},
-		{names, anywhere, either(service, mention("resolve", "lookup"))},
+		{names, anywhere, either(service, mention("resolve", "lookup ", "DNS"))},
 		{faults(KindClockSkew), sameHost, certificates},
-		{certificates, anywhere, mention("certificate")},
+		{except(certificates, mention("that expires")), anywhere, mention("certificate")},
 		{func(f *Finding) bool { return f.rootCause && f.Is(KindNextStart) }, sameHost, disk},
 		{disk, sameHost, either(disk, mention("disk", "no space", "read-only file system", "input/output error"))},
 		{disk, sameSet, faults(KindNotSaved)},
 		{ended, sameProcess, either(ended, faults(KindRefused, KindUnresponsive, KindProxyMissing), signals(info.SignalLastExit))},
-		{func(f *Finding) bool { return f.rootCause && !f.Is(KindNextStart) }, sameSet, either(ended, replication, redundancy, faults(KindNoMaxmemory))},
+		{func(f *Finding) bool {
+			return f.rootCause && !f.Is(KindNextStart) && f.process.role == topology.RoleServer
+		}, sameSet,
+			either(ended, replication, redundancy, faults(KindNoMaxmemory))},
 		{faults(KindStalls, KindSlow), sameHost, faults(KindSentinelSlow, KindTilt, KindSlowConnections, KindDiskSlow, KindSentinelDiskSlow, KindFlapping)},
 		{link, sameHost, either(link, service, replication, faults(KindSlow, KindSentinelSlow, KindSentinelPartitioned), signals(info.SignalPacketLoss))},
 		{faults(KindRefused, KindSentinelRefused), sameHost, faults(KindSentinelRefused, KindProxyPort)},
 		{isOfServer, sameProcess, replication},
-		{isOfServer, sameSet, func(f *Finding) bool { return f.About == "" && redundancy(f) }},
+		{except(isOfServer, isOfStandby), sameSet, func(f *Finding) bool { return f.About == "" && redundancy(f) }},
 		{either(isOutage, faults(KindBusy, KindSlowCommands, KindClientPause, KindClientsFull)), sameSet, either(replication, service, faults(KindConnectionsRejected))},
 		{faults(KindHostDown, KindExited, KindSentinelDisk, KindSentinelCertificate, KindSentinelDeniesPeer, KindSentinelTLSMismatch),
 			func(cause, effect *Finding) bool { return sameHost(effect, cause) }, faults(KindNoMajority)},
@@ -89,7 +93,7 @@ func explanations() []rule {
 		{func(f *Finding) bool { return f.process.role == topology.RoleBackup && !f.Is(KindBackupStale) }, anywhere, faults(KindBackupStale)},
 		{faults(KindAwaitingServer), sameSet, faults(KindGuardWaiting)},
 		{faults(KindAuthFailures), sameSet, faults(KindNoReplica)},
-		{anything, sameFault, anything},
+		{except(anything, faults(KindSiteDown)), sameFault, anything}, // each set is promoted with its own command
 	}
 }
 
@@ -115,6 +119,16 @@ func either(matches ...func(*Finding) bool) func(*Finding) bool {
 	return func(f *Finding) bool {
 		return slices.ContainsFunc(matches, func(match func(*Finding) bool) bool { return match(f) })
 	}
+}
+
+func except(match, exception func(*Finding) bool) func(*Finding) bool {
+	return func(f *Finding) bool { return match(f) && !exception(f) }
+}
+
+// isOfStandby reports whether f is about a distant standby for which no write waits.
+func isOfStandby(f *Finding) bool {
+	s := f.process.server
+	return s != nil && s.Async && !s.HadAll
 }
 
 // isOfServer reports whether f is about a data server that does not do its work, or does it slowly.

@@ -16,10 +16,16 @@ func rootsOf(found []Finding, rules []rule, allowed func(cause, effect *Finding)
 		roots[i] = i
 	}
 	for _, r := range rules {
+		var effects []int
+		for e := range found {
+			if roots[e] == e && r.effect(&found[e]) {
+				effects = append(effects, e)
+			}
+		}
 		for c := range found {
 			if cause := &found[c]; r.cause(cause) {
-				for e := range found {
-					if effect := &found[e]; roots[e] == e && roots[c] != e && r.effect(effect) && allowed(cause, effect) && r.scope(cause, effect) {
+				for _, e := range effects {
+					if effect := &found[e]; roots[e] == e && roots[c] != e && r.scope(cause, effect) && allowed(cause, effect) {
 						reassign(roots, e, roots[c])
 					}
 				}

@@ -166,3 +166,45 @@ func TestWaitsDuringRecoveryAreNoAlarm(t *testing.T) {
 		}
 	}
 }
+
+func TestFindingExplainsOnlyWhatItCanCause(t *testing.T) {
+	of := func(kind Kind, about, cause string, p process) Finding {
+		return Finding{Kind: string(kind), fault: kind, Health: max(Degraded, kind.info().health), About: about, Cause: cause, process: p}
+	}
+	proxy, standby := process{role: topology.RoleProxy}, process{role: topology.RoleServer, server: &topology.Server{}}
+	killed, blocked := of(KindExited, "app:1", "", proxy), of(KindWritesBlocked, "", "", process{})
+	killed.rootCause, standby.server.Async = true, true
+	for _, pair := range [][]Finding{
+		{killed, blocked},
+		{of(KindStandbyLag, "far:1", "", standby), blocked},
+		{of(KindProxyMissing, "a:1", "", proxy), of(KindWritesFail, "a:2", "", process{})},
+		{of(KindDNS, "a:1", "", process{}), of(KindSignal, "b:1", "far more lookups miss", process{})},
+		{of(KindCertificateSoon, "a:1", "has a certificate that expires in 9 days", process{}), of(KindNextStart, "b:1", "its certificate is unreadable", process{})},
+	} {
+		if len(Fold(pair)) != 2 {
+			t.Errorf("%s hides %s", pair[0].Kind, pair[1].Kind)
+		}
+	}
+}
+
+func TestLostSiteIsNamedFirstWithEveryRemedy(t *testing.T) {
+	var found []Finding
+	for _, name := range []string{"one", "two"} {
+		f := applied()
+		f.Name, f.Zones.Distant, f.Replicas[1].Async, f.Next = name, "far", true, ""
+		markDown(&f.Master, "silent")
+		markDown(&f.Replicas[0], "silent")
+		markSentinelDown(&f.Sentinels[1], false)
+		if slices.ContainsFunc(Diagnose(f), func(f Finding) bool { return f.Is(KindSiteDown) }) {
+			t.Error("the site is down, although a peer reaches the master")
+		}
+		f.Sentinels[2].SaysDown, f.Votes = true, 2
+		found = append(found, Diagnose(f)...)
+	}
+	cards := Fold(Merge(found))
+	if len(cards) != 2 || !strings.Contains(cards[0].Remedy, "failover one --zone") || !strings.Contains(cards[1].Remedy, "failover two --zone") {
+		for _, c := range cards {
+			t.Error(c.Kind, c.Remedy)
+		}
+	}
+}

@@ -65,7 +65,7 @@ func checkSiteLoss(ck *checker) {
 			standby = s
 		}
 	}
-	if standby != nil {
+	if standby != nil && !ck.hasKind(KindMasterUnseen) {
 		ck.report(KindSiteDown, "", "No server of the active site responds, and only an operator can promote the standby site.").
 			instruct("If the active site is lost, make sure that it is stopped, and accept the loss of its latest writes",
 				ck.toolCommand("failover", "--zone", shellquote.Quote(standby.Info.Placement.Zone), "--accept-data-loss", "--old-site-stopped"))
