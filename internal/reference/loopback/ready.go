@@ -56,7 +56,7 @@ func (s *Set) wait(ctx context.Context, down int, check func(context.Context, in
 		select {
 		case <-ctx.Done():
 			return NoServer, context.Cause(ctx)
-		case <-time.After(pollInterval):
+		case <-time.After(pollInterval * time.Duration(1+2*s.Shards())): // a check queries every shard
 		}
 	}
 }
