@@ -43,15 +43,15 @@ type proxiedSet struct {
 func (w *proxiedSet) deploy(ctx context.Context) {
 	w.replicaSet.deploy(ctx)
 	for _, s := range w.sentinels()[:schedule.Proxies] {
-		w.startProxy(s.host)
+		w.startProxy(s.host, proxyPort)
 	}
 }
 
-func (w *world) startProxy(host *sandbox.Host, args ...string) {
-	n := &node{name: fmt.Sprint("proxy", len(w.proxies)), port: proxyPort, host: host, holds: 1, endOutage: func() {}}
+func (w *world) startProxy(host *sandbox.Host, port int, args ...string) {
+	n := &node{name: fmt.Sprint("proxy", len(w.proxies)), port: port, host: host, holds: 1, endOutage: func() {}}
 	n.address.Store(child.Host)
 	n.process = child.Process{Program: w.program(n.name), Dir: filepath.Join(w.dir, n.name), Args: slices.Concat([]string{
-		"proxy", "--port", strconv.Itoa(proxyPort), "--http-port", proxyHTTPPort, "--lend-certificate",
+		"proxy", "--port", strconv.Itoa(port), "--http-port", proxyHTTPPort, "--lend-certificate",
 	}, args, w.toolArgs(reference.LocalProxyUser))}
 	w.check(os.MkdirAll(n.process.Dir, 0o700))
 	w.proxies = append(w.proxies, n)

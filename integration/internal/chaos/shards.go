@@ -21,7 +21,7 @@ import (
 )
 
 const (
-	firstShardPort = 6401
+	entryPort, firstShardPort = 6400, 6401
 	// maxProxiedRedirects allows for a slot that migrates again while the request is held.
 	maxProxiedRedirects = 5
 )
@@ -33,7 +33,7 @@ type proxiedCluster struct{ cluster }
 func (w *proxiedCluster) deploy(ctx context.Context) {
 	w.cluster.deploy(ctx)
 	for _, host := range []*sandbox.Host{w.network.Hub, w.sentinels()[0].host} {
-		w.startProxy(host, "--shard-ports", fmt.Sprint(firstShardPort, "-", firstShardPort+schedule.Shards-1))
+		w.startProxy(host, entryPort, "--shard-ports", fmt.Sprint(firstShardPort, "-", firstShardPort+schedule.Shards-1))
 	}
 }
 
@@ -56,7 +56,7 @@ type shardClient struct {
 // writeLoop sends each write to the port that took the previous one.
 func (w *proxiedCluster) writeLoop(running context.Context, from *sandbox.Host) {
 	c := shardClient{w, w.proxies[(slices.Index(w.network.Hosts, from)+1)%len(w.proxies)], map[int]*client.Conn{}}
-	for port := proxyPort; sleep(running, writeInterval/4); {
+	for port := entryPort; sleep(running, writeInterval/4); {
 		key, attempt := int(w.lastKey.Add(1)), judge.Attempt{Sent: time.Now()}
 		err := c.write(context.WithoutCancel(running), key, &port)
 		if err == nil { // the shard's first server stands for it

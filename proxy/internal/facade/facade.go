@@ -107,6 +107,8 @@ func (v View) nodeLines() string {
 	return b.String()
 }
 
+// writeSlots also lists each master as its own replica. phpredis 5.3 crashes if a master without one redirects it
+// to a new node.
 func (v View) writeSlots(w *resp.Writer, metadata bool) {
 	type entry struct {
 		slot.Range
@@ -121,11 +123,13 @@ func (v View) writeSlots(w *resp.Writer, metadata bool) {
 	slices.SortFunc(entries, func(a, b entry) int { return a.First - b.First })
 	w.Array(len(entries))
 	for _, e := range entries {
-		w.Array(3)
+		w.Array(4)
 		write(w, e.First, e.Last)
-		w.Array(3 + bit.Of(metadata))
-		if write(w, v.Host, v.Port(e.owner), v.id(e.owner)); metadata {
-			w.Map(0)
+		for range 2 {
+			w.Array(3 + bit.Of(metadata))
+			if write(w, v.Host, v.Port(e.owner), v.id(e.owner)); metadata {
+				w.Map(0)
+			}
 		}
 	}
 }
