@@ -234,9 +234,7 @@ func (l *sentinelLink) diagnose(ctx context.Context, c *client.Conn, refusal err
 		}
 		return diagnosis.NotSentinelError(l.addr)
 	case strings.Contains(refusal.Error(), "No such master"):
-		// Check whether name is a Redis Cluster. Sentinels monitor its shards as NAME/1, NAME/2 and so
-		// on.
-		if v, _ := c.Do(ctx, "SENTINEL", "MASTER", slot.ShardName(name, 1)); field(v, slot.MapField) != "" {
+		if l.monitorsShard(ctx, c, name, 1) {
 			return fmt.Errorf("%q is a cluster: %w", name, ErrCluster)
 		}
 		return fmt.Errorf("it does not monitor a master named %q; vedette status lists the masters", name)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/client"
+	"github.com/vedette-ha/vedette/internal/discovery"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/internal/slot"
 	"github.com/vedette-ha/vedette/internal/text/bit"
@@ -151,13 +152,21 @@ func (l *sentinelLink) findShard(ctx context.Context, c *client.Conn) error {
 	if !l.d.shard.isEntry() || cluster.slotMap() != nil {
 		return unknown
 	}
-	var commands [][]any
-	for i := range cluster.opts.ShardPorts.len() {
-		commands = append(commands, []any{"SENTINEL", "GET-MASTER-ADDR-BY-NAME", slot.ShardName(cluster.opts.Master, i+1)})
+	for n := 1; n <= cluster.opts.ShardPorts.len() && unknown.other == 0 && ctx.Err() == nil; n++ {
+		if l.monitorsShard(ctx, c, cluster.opts.Master, n) {
+			unknown.other = n
+		}
 	}
-	replies, _ := pipeline(ctx, c, commands) // the next poll tries again
-	unknown.other = 1 + slices.IndexFunc(replies, func(v resp.Value) bool { return len(v.Array) == 2 })
 	return unknown
+}
+
+func (l *sentinelLink) monitorsShard(ctx context.Context, c *client.Conn, cluster string, number int) bool {
+	replies, err := pipeline(ctx, c, discovery.Commands(slot.ShardName(cluster, number)))
+	if err != nil {
+		return false
+	}
+	r, err := discovery.Parse(l.addr, replies)
+	return err == nil && r.Field(slot.MapField) != ""
 }
 
 // parseSlotMap returns the map in a reply to SENTINEL MASTER. It seldom changes.

@@ -16,7 +16,7 @@ func TestRolesDialThroughTheResolver(t *testing.T) {
 		"sentinel/sentinel.go":                       "below the resolver: links, heartbeats, Raft, settings, drains, the embedded proxy",
 		"sentinel/commands_sentinel_proxy.go":        "below the resolver: relays",
 		"sentinel/internal/peerconn/transport.go":    "a default that the sentinel replaces",
-		"proxy/proxy.go":                             "below the resolver: clients, tunnels, heartbeats, probes",
+		"proxy/endpoint.go":                          "below the resolver: clients, tunnels, heartbeats, probes",
 		"proxy/self_check.go":                        "only reports what clients would see",
 		"cli/internal/daemon/tls.go":                 "below the resolvers of the sentinel and the proxy",
 		"backup/internal/objects/s3_transport.go":    "the object store, which is not a member",

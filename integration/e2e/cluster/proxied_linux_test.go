@@ -179,7 +179,7 @@ func TestLongShardsBehindTheProxy(t *testing.T) {
 	c.startClients()
 	c.check("start")
 
-	// The last slot goes from the second shard to the third, and back.
+	// The last slot goes from the second shard to the third, and then to the first.
 	key, second := keyInSlot(slot.Count-1), c.ProxyPortOf(1)
 	movedTo := func(shard int) string { return fmt.Sprint("MOVED 16383 127.0.0.1:", c.ProxyPortOf(shard)) }
 	entry, publisher, subscriber, blocked, open := c.dial(c.Proxy.Port), c.dial(second), c.dial(second), c.dial(second), c.dial(second)
@@ -214,12 +214,12 @@ func TestLongShardsBehindTheProxy(t *testing.T) {
 
 	harness.Must(t, c.Reshard(t.Context(), 2, time.Second))
 	c.check("two shards")
-	harness.Equal(t, third.Do("INCR", key).Text, movedTo(1))
+	harness.Equal(t, third.Do("INCR", key).Text, movedTo(0))
 	c.restartProxy()
 	c.check("a restart of the proxy")
-	harness.Equal(t, third.Do("INCR", key).Text, movedTo(1))
+	harness.Equal(t, third.Do("INCR", key).Text, movedTo(0))
 	harness.Equal(t, c.dial(c.ProxyPortOf(2)).Do("GET", keyInSlot(0)).Text, fmt.Sprint("MOVED 0 127.0.0.1:", c.ProxyPortOf(0)))
-	harness.Equal(t, publisher.Do("GET", key).Text, "1")
+	harness.Equal(t, c.dial(c.ProxyPortOf(0)).Do("GET", key).Text, "1")
 
 	t.Run("the removed shard returns", func(t *testing.T) {
 		harness.NeedAllProcedures(t)
