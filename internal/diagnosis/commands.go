@@ -15,13 +15,12 @@ import (
 // A command is offered for pasting, so it only reads, or repairs the likely cause. It has no placeholder, silences
 // no alarm and discards nothing. Any other step is a string, which only [Finding.instruct] takes.
 type command struct {
-	line    string // empty if there is no such command
-	repairs bool
-	host    string // where it runs, if not where the reader is
+	line string // empty if there is no such command
+	host string // where it runs, if not where the reader is
 }
 
 func reads(line string) command          { return command{line: line} }
-func repairs(line string) command        { return command{line: line, repairs: true} }
+func repairs(line string) command        { return command{line: line} }
 func query(addr, request string) command { return command{line: cliCommand(addr, request)} }
 func inspect(addr, line string) command  { return command{line: line, host: hostOf(addr)} }
 func ping(host string) command           { return reads("ping -c 3 -- " + shellquote.Quote(host)) }
@@ -230,9 +229,12 @@ func (sh shell) masterAuthCommand(addr string) string {
 	return sh.managementCommand("config set", "masterauth", "--value-file", "FILE")
 }
 
-// raise returns the command that raises a limit.
+// ifLower is the condition for setting the size of a buffer whose current size is unknown.
+const ifLower = ", if the current value is lower and the hosts have the memory"
+
+// raise returns the command that raises a limit. The value must be known to exceed the current one.
 func (sh shell) raise(addr, name, value string) command {
-	return command{line: sh.setCommand(addr, name, value), repairs: true}
+	return command{line: sh.setCommand(addr, name, value)}
 }
 
 // setCommand returns the command line that changes a setting of the server at addr. It changes all

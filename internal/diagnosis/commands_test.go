@@ -19,7 +19,7 @@ func TestOfferedCommandsAreReviewed(t *testing.T) {
 		"inspect": `"(df -|ss -|top -b|timedatectl status"|sudo (journalctl --no-pager -n|nft list|ls -|sysctl [\w.]+"))`,
 		"reads":   `"(ping -c|getent hosts|vedette status|history"|config diff"|migrate status"|RAFT STATUS"|GET-MASTER-ADDR-BY-NAME|systemd-cgtop|top -b|vmstat)`,
 		"repairs": `"(BGSAVE|BGREWRITEAOF|CLIENT UNPAUSE| KILL|resume|failover)"\)|"sudo systemctl (start|enable) "|startUnit|"vedette cluster fix " |DurableValue|WayOut`,
-		"raise":   `"(maxmemory|maxclients|timeout|client-output-buffer-limit|repl-backlog-size)"|setting, class`,
+		"raise":   `"(maxmemory|maxclients|timeout)"`,
 	}
 	files, _ := filepath.Glob("*.go")
 	fset, calls := token.NewFileSet(), 0

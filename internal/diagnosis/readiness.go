@@ -29,13 +29,13 @@ func (ck *checker) checkReadiness() {
 		return
 	}
 	if f.Running != nil {
-		if !slices.ContainsFunc(ck.found, func(f *Finding) bool { return f.Is(KindWritesBlocked) }) { // then waiting would not help
+		if !ck.hasKind(KindWritesBlocked) { // then waiting would not help
 			ck.report(KindFailover, "", "A failover of "+f.Name+" is in progress. "+ck.progressText()).advise("Wait for the failover to complete.")
 		}
 		return
 	}
 	cloned := f.Undecided.Code == topology.Forming && slices.ContainsFunc(f.Sentinels, func(s topology.Sentinel) bool { return s.Self && s.Twin != "" })
-	explained := cloned || slices.ContainsFunc(ck.found, func(f *Finding) bool { return f.Is(KindSameAddress) })
+	explained := cloned || ck.hasKind(KindSameAddress)
 	if f.Undecided.Code != "" && !explained {
 		ck.reportNoQuorum()
 	} else if reason := ck.unusableSentinelFinding(); f.LacksVoters() && !explained && reason != nil {

@@ -181,7 +181,7 @@ func (ck *checker) checkErrorCounters(s *topology.Server, subject string) {
 	}
 	if t.Cuts >= bufferDisconnectsWarn && t.FullSyncs < int64(syncsWarn) {
 		ck.report(KindSlowReaders, s.Addr, fmt.Sprintf("%s has disconnected %d slow clients in the last few minutes for exceeding the output buffer limit.", subject, t.Cuts)).
-			advise("Its log file lists them. To raise the limit", ck.raise(s.Addr, "client-output-buffer-limit", "pubsub 256mb 64mb 60"))
+			instruct("Its log file lists them. Raise the limit"+ifLower, ck.setCommand(s.Addr, "client-output-buffer-limit", "pubsub 256mb 64mb 60"))
 	}
 	if t.Misled >= readOnlyErrorsWarn && s.Role == "slave" {
 		ck.report(KindWritesToReplica, s.Addr, fmt.Sprintf("Clients are writing to %s: %d READONLY errors in the last minute.", human.LowerFirst(subject), t.Misled)).

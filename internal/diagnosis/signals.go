@@ -257,7 +257,7 @@ func (ck *checker) explainSignal(f *Finding, r *topology.Report, s *info.Signal,
 		f.advise("Make the client send smaller requests and read its replies, or raise the limit. To see it", query(r.Addr, "CONFIG GET "+shellquote.Quote(setting)))
 		if s.Name == info.SignalOutputBuffer {
 			f.reclassify(KindSlowReaders)
-			f.advise("The client reads too slowly, or its replies are too large. To raise the output buffer limit", ck.raise(r.Addr, setting, class+" 512mb 256mb 60"))
+			f.instruct("The client reads too slowly, or its replies are too large. Raise the output buffer limit"+ifLower, ck.setCommand(r.Addr, setting, class+" 512mb 256mb 60"))
 		}
 	case info.SignalClientKill:
 		f.Cause = fmt.Sprintf("%s keeps disconnecting active clients because of CLIENT KILL from %s.", subject, client)

@@ -25,20 +25,20 @@ func (ck *checker) checkSyncLoop(m *topology.Server, subject string) {
 	overruns := t.Cuts >= 2 && t.FullSyncs >= 2
 	switch {
 	// These explain the loop better.
-	case ck.replicaHasDiskFault(), slices.ContainsFunc(ck.found, func(f *Finding) bool { return f.Is(KindIncompatible) }):
+	case ck.replicaHasDiskFault(), ck.hasKind(KindIncompatible):
 		return
 	case len(looping) == 0 && (t.FullSyncs < syncsWarn*replicas && !overruns || t.SinceFullSync > syncLoopOverAfter):
 		return
 	case !overruns && t.FullSyncs < replicas+syncsWarn-1:
 		return
 	}
-	raiseLimit := ck.raise(m.Addr, "client-output-buffer-limit", "replica 1gb 512mb 120")
+	raiseLimit := ck.setCommand(m.Addr, "client-output-buffer-limit", "replica 1gb 512mb 3600")
 	f := ck.report(KindFullSyncLoop, m.Addr, fmt.Sprintf("%s has served %d full syncs in the last few minutes: a replica is in a sync loop.", subject, t.FullSyncs)).
-		advise("The replica is too slow, or its link keeps dropping. Enlarge the output buffer and the replication backlog",
-			raiseLimit, ck.raise(m.Addr, "repl-backlog-size", "256mb"))
+		instruct("The replica is too slow, or its link keeps dropping. Enlarge the output buffer and the replication backlog"+ifLower,
+			raiseLimit, ck.setCommand(m.Addr, "repl-backlog-size", "256mb"))
 	if overruns {
 		f.Cause = subject + " keeps disconnecting a replica that exceeds client-output-buffer-limit, which causes a full sync loop."
-		f.advise("Raise the limit", raiseLimit)
+		f.instruct("Raise the limit"+ifLower, raiseLimit)
 	}
 	if len(looping) > 0 {
 		f.impact("Not in sync: " + human.List(looping) + ".")
