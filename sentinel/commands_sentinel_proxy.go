@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"net"
+	"slices"
 	"time"
 
 	"github.com/vedette-ha/vedette/failover"
@@ -166,15 +167,21 @@ func (s *Sentinel) dialPlain(ctx context.Context, network, addr string) (net.Con
 // replyPublicFindings serves vedette status on an application host. It shows what the dashboard shows without a login.
 func replyPublicFindings(ctx context.Context, c *session) error {
 	var found []diagnosis.Finding
+	var names []string
+	if err := c.s.do(ctx, func(lp *loop) { names = slices.Clone(lp.m.Names()) }); err != nil {
+		return err
+	} else if len(names) == 0 { // no findings would mean healthy
+		return errNoSuchMaster
+	}
 	w := c.s.ownFacts()
-	if err := c.s.do(ctx, func(lp *loop) {
-		for _, name := range lp.m.Names() {
+	for _, name := range names { // one at a time, so that the event loop does not stall
+		if err := c.s.do(ctx, func(lp *loop) {
 			if f := lp.publicFacts(w, name); f != nil {
 				found = append(found, diagnosis.Diagnose(f)...)
 			}
+		}); err != nil {
+			return err
 		}
-	}); err != nil {
-		return err
 	}
 	text, err := json.Marshal(diagnosis.Fold(diagnosis.Merge(found)))
 	if err == nil {
