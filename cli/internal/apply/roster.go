@@ -25,7 +25,9 @@ func (e *executor) publishRosters(ctx context.Context, finished bool) {
 		if len(known) == 0 { // the sentinels are too old
 			continue
 		}
-		next := e.rosterOf(set, known[0], finished)
+		// A sentinel that was just upgraded may have an empty one.
+		fullest := slices.MaxFunc(known, func(a, b desired.Roster) int { return len(a.Processes) - len(b.Processes) })
+		next := e.rosterOf(set, fullest, finished)
 		if slices.ContainsFunc(known, func(r desired.Roster) bool { return !r.Equal(next) }) {
 			if _, err := group.Commit(ctx, desired.Change{Op: desired.SetRoster, Roster: next}); err != nil && finished {
 				e.say("vedette status cannot compare %s with the file until the next run: %s", set.Name, client.Reason(err))
