@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"io"
 	"os"
+	"regexp"
 	"strings"
 	"time"
 
@@ -178,12 +179,17 @@ func screenStyle(out io.Writer) (s console.Style) {
 
 // withoutSSHToSelf returns the remote part of "ssh HOST COMMAND" if HOST is this machine, which may have no key for itself.
 func withoutSSHToSelf(command string) string {
-	rest, isSSH := strings.CutPrefix(command, "ssh ")
-	name, remote, _ := strings.Cut(rest, " '")
-	ctx, cancel := context.WithTimeout(context.Background(), 200*time.Millisecond)
-	defer cancel()
-	if own, _ := os.Hostname(); !isSSH || remote == "" || name != own && len(exits.LocalIPs(ctx, name)) == 0 {
+	parts := soleSSH.FindStringSubmatch(command)
+	if parts == nil {
 		return command
 	}
-	return strings.ReplaceAll(strings.TrimSuffix(remote, "'"), `'\''`, "'")
+	ctx, cancel := context.WithTimeout(context.Background(), 200*time.Millisecond)
+	defer cancel()
+	if own, _ := os.Hostname(); parts[1] != own && len(exits.LocalIPs(ctx, parts[1])) == 0 {
+		return command
+	}
+	return strings.ReplaceAll(parts[2], `'\''`, "'")
 }
+
+// soleSSH matches one ssh command, which may follow a test of its host.
+var soleSSH = regexp.MustCompile(`^(?:ping -c 3 -- [\w.:-]+ && )?ssh ([\w.:-]+) '((?:[^']|'\\'')+)'$`)
