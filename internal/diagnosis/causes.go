@@ -92,6 +92,8 @@ func explanations() []rule {
 		{faults(KindNoMajority), anywhere, faults(KindSentinelPartitioned, KindWritesBlocked, KindGuardWaiting)},
 		{func(f *Finding) bool { return f.process.role == topology.RoleBackup && !f.Is(KindBackupStale) }, anywhere, faults(KindBackupStale)},
 		{faults(KindAwaitingServer), sameSet, faults(KindGuardWaiting)},
+		{faults(KindConnectionsRejected), sameSet, service},
+		{signals("WRONGPASS"), sameProcess, signals("NOAUTH")},
 		{faults(KindAuthFailures), sameSet, faults(KindNoReplica)},
 		{except(anything, faults(KindSiteDown)), sameFault, anything}, // each set is promoted with its own command
 	}

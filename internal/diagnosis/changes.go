@@ -32,6 +32,9 @@ func citeChange(set *topology.Set, f *Finding) {
 		onset = first
 	}
 	for _, c := range set.Changes {
+		if (c.Kind == topology.ChangeFailover || c.Kind == topology.ChangeRestart) && onset.Sub(c.At) > time.Minute {
+			continue // their effects are immediate
+		}
 		if (f.Health > Healthy || f.AffectsClients) && !c.At.After(onset) && onset.Sub(c.At) <= suspectFor && canCause(set, &c, f) {
 			f.Change = &c
 			f.cite(fmt.Sprintf("Preceded by: %s (%s).", c.Describe(), human.Time(c.At)))

@@ -97,6 +97,8 @@ func Caveat(found ...Finding) string {
 		return ", but would not recover from a reboot"
 	case slices.ContainsFunc(found, func(f Finding) bool { return f.Is(KindVersion) }):
 		return ", but versions differ"
+	case slices.ContainsFunc(found, func(f Finding) bool { return f.Is(KindProxyLink) }):
+		return ", but a link has failed"
 	}
 	return ""
 }

@@ -109,6 +109,11 @@ func TestCommonFaultIsOneCard(t *testing.T) {
 			f.AbsentProxies = []topology.Proxy{{Addr: "10.0.0.8:6380", Name: "app1:6380", Clients: 3}}
 			f.GoneProxies = f.AbsentProxies
 		}},
+		{"the password is wrong", "ACL LOG", func(f *topology.Set) {
+			for name, text := range map[string]string{"NOAUTH": "NOAUTH", "WRONGPASS": info.LoginWrongPassword} {
+				f.Master.Info.Signals = append(f.Master.Info.Signals, info.Signal{Name: name, Class: info.SignalRefusal, Count: 99, Persistent: true, Example: info.Example{Text: text}})
+			}
+		}},
 		{"not start after a reboot", "enable vedette-server-m", func(f *topology.Set) { f.Replicas[0].Info.Signals = lastingHint(info.SignalNotEnabled) }},
 		{"Vedette 0.9.0 runs on 10.0.0.3, instead of 0.10.0", "", func(f *topology.Set) {
 			f.Master.Info.Version, f.Replicas[1].Info.Version = "Vedette 0.10.0", "Vedette 0.9.0"

@@ -27,7 +27,7 @@ func (ck *checker) reportProxyLink(p *topology.Proxy) {
 	fault := p.LinkFault
 	found := ck.reportProxy(KindProxyLink, p, fmt.Sprintf("The proxy %s cannot reach the master %s: %s.", p.Label(), p.Master, fault.Cause))
 	found.peer = p.Master
-	advice := fmt.Sprintf("Check the network and the firewalls between %s and %s.", hostOf(p.Addr), hostOf(p.Master))
+	advice := fmt.Sprintf("Check the network and the firewalls between %s and %s.", hostOf(p.Label()), hostOf(p.Master))
 	if fault.Relay != "" {
 		found.AffectsClients = false
 		found.impact("The sentinel " + fault.Relay + " relays its connections, which adds latency.").advise(advice)

@@ -153,7 +153,7 @@ const defaultMayNotWrite = "default -@write"
 
 func proxyProcess(p *topology.Proxy) process {
 	if p.Sentinel != "" || p.Embedded {
-		return process{role: topology.RoleSentinel, addr: p.Addr}
+		return process{role: topology.RoleSentinel, addr: p.Label()}
 	}
 	return process{role: topology.RoleProxy, addr: cmp.Or(p.Name, p.Addr)}
 }

@@ -3,6 +3,7 @@ package diagnosis
 import (
 	"fmt"
 	"net"
+	"slices"
 	"strings"
 	"time"
 
@@ -233,6 +234,9 @@ func (ck *checker) reportUnresponsive(s *topology.Server, subject string) *Findi
 	if d := &ck.f.Detection; s.Addr == ck.f.Master.Addr && d.Command != "" {
 		f.Cause += " It is busy with the command " + strings.ToUpper(d.Command) + "."
 		return ck.addCountdown(f, s, "busy").advise("Once it responds, see which commands are slow", query(s.Addr, "SLOWLOG GET"))
+	}
+	if slices.ContainsFunc(ck.f.Sentinels, func(n topology.Sentinel) bool { return n.Answers() && hostOf(n.Addr) == hostOf(s.Addr) }) {
+		return ck.addCountdown(f, s, "unresponsive").advise("Its host responds, so the process is frozen or overloaded, or a network filter blocks its port.")
 	}
 	return ck.addCountdown(f, s, "unresponsive").advise("Check its host and network.")
 }

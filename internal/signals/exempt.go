@@ -35,7 +35,7 @@ func exemptions() (list []exemption) {
 	add("recorded as a refusal, without the log's rate limit", false,
 		"Error accepting a client connection: TLS handshake", "Client scheduled to be closed ASAP", "Closing client that reached max query buffer",
 		"Possible SECURITY ATTACK detected")
-	add("a sentinel event: the diagnosis reads the state that it announces", false, "+", "-")
+	add("a sentinel event: the diagnosis reads the state that it announces", false, "+", "-", "no majority of the sentinels")
 	add("part of every failover; the findings about replication links and no-loss mode cover a lasting one", true,
 		"Error condition on socket for SYNC", "Error reply to PING from master", "Master did not re", "Unable to AUTH to MASTER",
 		"No-loss mode: rejecting reads and writes", "Disconnecting clients without a reply: this server is no longer", "Cluster state changed")

@@ -114,7 +114,7 @@ func proxyBox(m *overview.Master, p *topology.Proxy) box {
 	b := box{ID: "proxy-" + p.ID, Role: "Proxy", Addr: p.Label(), Version: p.Version, Tone: "ok", State: plural.Count(p.Clients, "client")}
 	for _, s := range factsOf(m).Sentinels {
 		if s.Self && p.Embedded || s.ID != "" && s.ID == p.Sentinel {
-			b.Zone, b.Addr = s.Placement.Zone, (&topology.Proxy{Addr: p.Addr, Name: s.Addr}).Label()
+			b.Zone = s.Placement.Zone
 		}
 	}
 	if p.Local {

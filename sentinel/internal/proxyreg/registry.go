@@ -204,8 +204,12 @@ func (reg *Registry) describe(r *Registration) topology.Proxy {
 	p := topology.Proxy{ID: r.ID, Addr: net.JoinHostPort(r.Host, strconv.Itoa(r.Port)), ReadPort: r.ReadPort,
 		Version: r.Version, Master: r.Master, Clients: r.Clients, Waiting: r.Waiting, Local: r.Local, Embedded: r.Embedded,
 		LinkFault: topology.LinkFault(r.LinkFault), BundleSerial: r.BundleSerial, Name: r.name}
-	if r.Embedded || reg.cfg.Peer(r.Sentinel).Known {
+	peer := reg.cfg.Peer(r.Sentinel)
+	if r.Embedded || peer.Known {
 		p.Sentinel = r.Sentinel
+	}
+	if host, _, _ := net.SplitHostPort(peer.Addr); peer.Known && host != "" && net.ParseIP(host) == nil {
+		p.Name = net.JoinHostPort(host, strconv.Itoa(r.Port))
 	}
 	if r.Probe != nil {
 		p.Probe = topology.Probe(*r.Probe)
