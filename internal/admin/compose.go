@@ -123,6 +123,7 @@ func (a *sentinelView) leaderScore() int { return int(a.info.int("raft_leading")
 func compose(now time.Time, requested string, views []*sentinelView, reports []*report, nodes map[string]nodeReply) *Snapshot {
 	p := &Snapshot{At: now, Masters: []Master{}, Warnings: []Warning{}} // non-nil, to encode as [] in JSON
 	p.Sentinels = sentinels(views, reports)
+	var all []diagnosis.Finding
 	for _, r := range reports {
 		m := r.summary()
 		f := p.facts(&m, r, nodes, views)
@@ -139,8 +140,9 @@ func compose(now time.Time, requested string, views []*sentinelView, reports []*
 			m.Why = diagnosis.Lines(f)
 		}
 		p.Masters = append(p.Masters, m)
-		p.addFindings(found)
+		all = append(all, found...)
 	}
+	p.addFindings(all)
 	if len(reports) == 0 {
 		for _, a := range views {
 			p.Monitored = append(p.Monitored, a.monitored...)
