@@ -43,6 +43,8 @@ func (h nodeHost) Definitions() []persist.Aux {
 
 func (h nodeHost) HearsSentinels() bool { return noLossHost(h).HasSentinelContact() }
 
+func (h nodeHost) HasImportMarker() bool { return h.s.restores.Importing() }
+
 func (h nodeHost) ReceiptsSurvive(at replication.Offset) bool {
 	switch s := h.s; {
 	case !s.proxies.InUse():

@@ -280,3 +280,19 @@ func TestFanoutToAnOlderNode(t *testing.T) {
 		t.Errorf("the index exists on some shards: %s", flat(v))
 	}
 }
+
+// An import divides its commands by the slots that each shard had at its start.
+func TestSlotsStayDuringAnImport(t *testing.T) {
+	s := newShardedTest(t, nil)
+	closed, otherID := s.nodes[0], s.nodes[1].do("CLUSTER MYID")
+	closed.send("DATASET", "IMPORT", "", "a")
+	migrate := "CLUSTER MIGRATESLOTS SLOTSRANGE 0 9 NODE " + otherID
+	for _, line := range []string{migrate, "CLUSTER SETSLOT 10 MIGRATING " + otherID, "CLUSTER SETSLOT 11 NODE " + otherID,
+		"CLUSTER SETSLOT 6000 IMPORTING " + otherID, "CLUSTER RECEIVESLOTS BEGIN " + otherID + " " + otherID + " 6001"} {
+		if got := closed.do(line); !strings.Contains(got, "vedette migrate") {
+			t.Errorf("%s: %s", line, got)
+		}
+	}
+	closed.send("DATASET", "IMPORT", "a", "")
+	closed.want(migrate, "OK")
+}

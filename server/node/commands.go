@@ -223,7 +223,7 @@ func (n *Node) cmdDelSlotsRange(ctx *command.Ctx) error {
 }
 
 func (n *Node) delSlots(slots []int) error {
-	if err := n.checkNotStale(); err != nil && slices.ContainsFunc(slots, n.Held().Has) {
+	if err := n.checkMayMoveSlots(); err != nil && slices.ContainsFunc(slots, n.Held().Has) {
 		return err
 	}
 	return n.DelSlots(slots)
@@ -231,7 +231,7 @@ func (n *Node) delSlots(slots []int) error {
 
 // CLUSTER FLUSHSLOTS
 func (n *Node) cmdFlushSlots(ctx *command.Ctx) error {
-	if err := n.checkNotStale(); err != nil {
+	if err := n.checkMayMoveSlots(); err != nil {
 		return replyOK(ctx, err)
 	}
 	return replyOK(ctx, n.FlushSlots(n.space.DB(0).Len()))
@@ -257,7 +257,7 @@ func (n *Node) cmdSetSlot(ctx *command.Ctx) error {
 	}
 	// A stale master may still record the new owner of another shard's slot, which repairs a cluster.
 	moves := id != "" && (n.Held().Has(number) || resp.Is(ctx.Args[3], "IMPORTING"))
-	if err := n.checkNotStale(); err != nil && moves {
+	if err := n.checkMayMoveSlots(); err != nil && moves {
 		return replyOK(ctx, err)
 	}
 	switch word := ctx.Args[3]; {

@@ -39,22 +39,27 @@ func (n *Node) CloseGate() {
 	}
 }
 
-// checkNotStale returns an error if this master must not migrate, import or give up slots, because it may
-// be stale. The text makes a migration retry; see outgoingMigration.retry.
-func (n *Node) checkNotStale() error {
+var errImportTarget = errors.New("slots cannot move while vedette migrate has closed this node to writes: see vedette migrate status")
+
+// checkMayMoveSlots returns an error if this master must not migrate, import or give up slots. If that is because it
+// may be stale, the text makes a migration retry; see outgoingMigration.retry.
+func (n *Node) checkMayMoveSlots() error {
+	if n.host.HasImportMarker() { // the marker describes the keys of the current slots
+		return errImportTarget
+	}
 	if reason := n.repl.Stale(replication.Slots, n.loop.Now()); reason != replication.NotStale {
 		return fmt.Errorf("%s. Try again", reason)
 	}
 	return nil
 }
 
-// checkMayQueue is checkNotStale for a request to start a migration. The startup gate normally opens
+// checkMayQueue is checkMayMoveSlots for a request to start a migration. The startup gate normally opens
 // within moments, so the migration is accepted and retries.
 func (n *Node) checkMayQueue() error {
 	if n.repl.Stale(replication.Slots, n.loop.Now()) == replication.GateClosed {
 		return nil
 	}
-	return n.checkNotStale()
+	return n.checkMayMoveSlots()
 }
 
 // checkPromotion returns an error if this replica may be promoted only by force.

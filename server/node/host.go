@@ -35,6 +35,8 @@ type Host interface {
 	Command(name []byte) *command.Command
 	// HearsSentinels reports whether a sentinel has sent a command recently.
 	HearsSentinels() bool
+	// HasImportMarker reports whether vedette migrate has closed the server to writes.
+	HasImportMarker() bool
 	// ReceiptsSurvive reports whether the next master would have the proxies' receipts up to an offset.
 	ReceiptsSurvive(at replication.Offset) bool
 

@@ -88,6 +88,7 @@ func newFakeHost(t *testing.T, self string, supervised bool) *fakeHost {
 func (h *fakeHost) Replicate()                { h.actions = append(h.actions, h.n.repl.Take()...) }
 func (h *fakeHost) Tell(command ...[]byte)    { h.stream = append(h.stream, string(command[1])) }
 func (*fakeHost) Paused() bool                { return false }
+func (*fakeHost) HasImportMarker() bool       { return false }
 func (*fakeHost) Released()                   {}
 func (*fakeHost) Left(func(string) bool)      {}
 func (*fakeHost) Publish(_, _ []byte, _ bool) {}

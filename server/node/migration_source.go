@@ -211,7 +211,7 @@ func (m *outgoingMigration) retryOnLoop(ctx context.Context, fn func() error) er
 			if err := m.node.CanMove(m.slots, m.to); err != nil {
 				return err
 			}
-			if err := m.node.checkNotStale(); err != nil {
+			if err := m.node.checkMayMoveSlots(); err != nil {
 				return err
 			}
 			return fn()

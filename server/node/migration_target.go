@@ -139,7 +139,7 @@ func (n *Node) beginReceiving(ctx *command.Ctx, c Client) error {
 	if err := n.CanReceive(slots, from); err != nil {
 		return migrationErrorReply(err)
 	}
-	if err := n.checkNotStale(); err != nil {
+	if err := n.checkMayMoveSlots(); err != nil {
 		return migrationErrorReply(err)
 	}
 	if !n.Endorsed() {
