@@ -31,8 +31,9 @@ type sample struct {
 	linkDownFor     time.Duration // negative if the link has never been up
 	replID, replID2 string
 	offset          int64
-	zone            string // sampled only if the proxy has a zone
-	runID           string // sampled at least once per connection
+	zone            string      // sampled only once per connection, unless the proxy has a zone
+	sites           *info.Sites // a master's distant-zones; nil until the sentinels have appointed it
+	runID           string      // sampled at least once per connection
 }
 
 func parseSample(at time.Time, text string) sample {
@@ -41,7 +42,12 @@ func parseSample(at time.Time, text string) sample {
 	if !s.Known() {
 		offset = -1
 	}
-	return sample{at: at, master: s.Role == info.RoleMaster, linkUp: s.MasterLinkUp, syncing: s.Syncing, linkDownFor: s.MasterLinkDown,
+	var sites *info.Sites
+	if s.NoLoss.Leads || !s.NoLoss.On {
+		parsed, _ := info.ParseSites(s.NoLoss.Sites) // none if the field is missing
+		sites = &parsed
+	}
+	return sample{at: at, sites: sites, master: s.Role == info.RoleMaster, linkUp: s.MasterLinkUp, syncing: s.Syncing, linkDownFor: s.MasterLinkDown,
 		replID: s.ReplID, replID2: s.ReplID2, offset: offset, zone: s.Placement.Zone, runID: s.RunID}
 }
 
@@ -55,6 +61,9 @@ type replicaPool struct {
 	history  []sample // the master's samples, oldest first, from maxLag before the last one
 	replicas map[string]*replica
 	runIDs   map[string]string // the last process at each address, even if it is no candidate now
+
+	sites      info.Sites
+	masterZone string
 }
 
 type replica struct {
@@ -68,6 +77,7 @@ func (p *replicaPool) observeMaster(s sample) {
 	if s.master && s.replID != "" && s.offset >= 0 {
 		p.history = slices.DeleteFunc(p.history, func(old sample) bool { return s.at.Sub(old.at) > p.maxLag })
 		p.history = append(p.history, s)
+		p.sites, p.masterZone = *cmp.Or(s.sites, &p.sites), s.zone
 	}
 }
 
@@ -166,8 +176,13 @@ func (p *replicaPool) choose(now, silentSince time.Time, candidates []string) (e
 }
 
 // nearest returns the eligible replicas in zone, or all of them if it has none. A master in the zone does
-// not count, because the read port exists to take load off the master.
+// not count, because the read port exists to take load off the master. But distant standbys serve only a
+// proxy in their own site.
 func (p *replicaPool) nearest(zone string, eligible []string) []string {
+	isStandby := func(zone string) bool { return p.sites.Separates(info.ZoneIDOf(p.masterZone), info.ZoneIDOf(zone)) }
+	if !isStandby(zone) {
+		eligible = slices.DeleteFunc(slices.Clone(eligible), func(addr string) bool { return isStandby(p.replicas[addr].last.zone) })
+	}
 	local := slices.DeleteFunc(slices.Clone(eligible), func(addr string) bool { return p.replicas[addr].last.zone != zone })
 	if zone == "" || len(local) == 0 {
 		return eligible
@@ -179,7 +194,7 @@ func (p *replicaPool) nearest(zone string, eligible []string) []string {
 func (d *router) sampleServer(ctx context.Context, addr string) {
 	s := sampler{opts: d.opts, addr: addr}
 	defer s.close()
-	for failing := false; ; {
+	for failing, zone := false, ""; ; {
 		at, reused := time.Now(), s.conn != nil
 		text, err := s.info(ctx)
 		// Retry on a new connection, because sentinels disconnect the clients of a server that they
@@ -191,7 +206,12 @@ func (d *router) sampleServer(ctx context.Context, addr string) {
 			d.opts.Log.Warn().Str("server", addr).Str("cause", describe(err)).Msg("The read port cannot measure the replication lag")
 		}
 		failing = err != nil
-		d.call(ctx, func() { d.observeServer(addr, parseSample(at, text)) })
+		latest := parseSample(at, text)
+		if latest.runID == "" { // it lacks the section with the zone
+			latest.zone = zone
+		}
+		zone = latest.zone
+		d.call(ctx, func() { d.observeServer(addr, latest) })
 		if !sleep(ctx, retryDelay(err, min(d.opts.MaxLag/10, maxSampleInterval)), nil) {
 			return
 		}

@@ -1,8 +1,11 @@
 package proxy
 
 import (
+	"strings"
 	"testing"
 	"time"
+
+	"github.com/vedette-ha/vedette/internal/info"
 )
 
 func TestReplicaEligibility(t *testing.T) {
@@ -36,6 +39,29 @@ func TestReplicaEligibility(t *testing.T) {
 		}
 		if got != c[1] {
 			t.Errorf("%s: eligible %s, want %s", c[0], got, c[1])
+		}
+	}
+}
+
+func TestReadPortAvoidsDistantStandbys(t *testing.T) {
+	west := "async," + info.ZoneIDOf("west").String()
+	// Each replica is named after its zone.
+	for _, c := range []struct{ sites, master, proxy, replicas, want string }{
+		{"none", "east", "", "east west", "east west"},
+		{west, "east", "", "east north west", "east north"},
+		{west, "east", "east", "west", ""},
+		{west, "east", "west", "east west", "west"},
+		{west, "east", "west", "east", "east"},
+		{west, "west", "", "east west", "west"},
+	} {
+		p := replicaPool{replicas: map[string]*replica{}}
+		p.observeMaster(parseSample(time.Now(), "role:master\r\nmaster_replid:"+strings.Repeat("a", 40)+
+			"\r\nmaster_repl_offset:1\r\navailability_zone:"+c.master+"\r\nnoloss_sites:"+c.sites+"\r\n"))
+		for zone := range strings.FieldsSeq(c.replicas) {
+			p.observeReplica(zone, sample{zone: zone})
+		}
+		if got := strings.Join(p.nearest(c.proxy, strings.Fields(c.replicas)), " "); got != c.want {
+			t.Errorf("%+v: got %q", c, got)
 		}
 	}
 }
