@@ -49,6 +49,29 @@ func TestProvisionCopiesDefinitions(t *testing.T) {
 	})
 }
 
+// Clients do not see a shard without slots, so it misses the functions that they load after it has joined.
+func TestResizeProvisionsAnEmptyShard(t *testing.T) {
+	withSharded(t, 1, unsupervised, 0, func(s *sharded) {
+		a := tool.Admin{Options: client.Options{Dial: s.client.host.Dial}}
+		addrs := []string{s.nodes[0].addr(), s.nodes[1].addr(), s.nodes[2].addr()}
+		resize := func(count int) {
+			for left := 1; left > 0; time.Sleep(time.Second) {
+				var err error
+				left, err = a.ResizeStep(s.t.Context(), addrs, count, func(int) error { return nil })
+				s.must(err)
+			}
+		}
+		s.command(addrs[2], "CONFIG", "SET", "cluster-allow-replica-migration", "no")
+		resize(2)
+		for _, addr := range addrs[:2] {
+			s.command(addr, "FUNCTION", "LOAD", "#!lua name=lib\nredis.register_function('f', function() return 1 end)")
+		}
+		resize(3)
+		_, err := s.send(s.nodes[2], "FCALL", "f", 0)
+		s.must(err)
+	})
+}
+
 // Writes to one shard keep a temporary index and its documents alive on all shards.
 func TestTemporaryIndexExpiresOnAllShardsTogether(t *testing.T) {
 	withSharded(t, 1, unsupervised, 0, func(s *sharded) {

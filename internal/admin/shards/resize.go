@@ -76,7 +76,17 @@ func (a *Admin) ResizeStep(ctx context.Context, addrs []string, count int, ready
 	if err := cmp.Or(CheckCapacity(ctx, masters, transfers, totals), ready(next.To)); err != nil {
 		return left, err
 	}
-	return left, MigrateAtomically(ctx, batch, masters[next.From].Node, masters[next.To].Node)
+	from, to := masters[next.From], masters[next.To]
+	if len(to.Slots) == 0 { // clients do not see it, so it lacks what they have defined since it joined
+		warnings, err := Provision(ctx, from.Addr, to.Addr, true, a.ClientOptions())
+		for _, w := range warnings {
+			a.report("%s: %s", to.Addr, w)
+		}
+		if err != nil {
+			return left, err
+		}
+	}
+	return left, MigrateAtomically(ctx, batch, from.Node, to.Node)
 }
 
 // ForgetDead makes the cluster of the node at via forget the unreachable nodes that are gone, and those that have
