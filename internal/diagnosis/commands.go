@@ -89,7 +89,11 @@ func (sh shell) defaultCommand(f *Finding) (purpose string, _ command) {
 	case f.hasFault(KindDNS, KindUnresolved):
 		return "To look the name up", reads("getent hosts -- " + shellquote.Quote(host))
 	case p.stopped && unit != "" && !f.hasFault(KindExited):
-		return "To start " + unit + " on " + host, startUnit(host, unit)
+		start := startUnit(host, unit)
+		if p.server != nil && slices.ContainsFunc(sh.f.Sentinels, func(s topology.Sentinel) bool { return hostOf(s.Addr) == host && !s.Usable() }) {
+			start.line += " || " + showLog(p.addr, unit).line // no sentinel can say why it has ended
+		}
+		return "To start " + unit + " on " + host, start
 	case p.silent && unit != "" && f.Is(KindProxyMissing, KindBackupStale) && !sh.isSilent(host): // only its host can tell
 		return "To test the host, and start the unit if it is stopped", repairs(ping(host).String() + " && " + startUnit(host, unit).String())
 	case sh.isSilent(host) || f.Is(KindProxyGone, KindProxyMissing):
@@ -99,11 +103,15 @@ func (sh shell) defaultCommand(f *Finding) (purpose string, _ command) {
 	case f.hasFault(KindNetwork):
 		return "To see the state of its connections", inspect(p.addr, "ss -tin")
 	case unit != "":
-		return "To see its log", inspect(p.addr, "sudo journalctl --no-pager -n 50 -u "+shellquote.Quote(unit))
+		return "To see its log", showLog(p.addr, unit)
 	case p.stopped || p.role == topology.RoleProxy:
 		return "", command{}
 	}
 	return "To see its state", query(p.addr, "INFO")
+}
+
+func showLog(addr, unit string) command {
+	return inspect(addr, "sudo journalctl --no-pager -n 50 -u "+shellquote.Quote(unit))
 }
 
 func startUnit(host, unit string) command {

@@ -276,6 +276,9 @@ func masterFaults() []faultCase {
 		}, kind: KindOneCopy, cause: "New writes have only one copy", advice: "Bring the replica back"},
 		{name: "restart loop", edit: func(f *topology.Set) { f.Master.Trend.Restarts = 4 },
 			kind: KindRestartLoop, cause: "The master 10.0.0.1:6379 has restarted 4 times", advice: "log"},
+		{name: "reboots that have ended", edit: func(f *topology.Set) {
+			f.Master.Trend.Restarts, f.Master.Info.ReportsSignals, f.Master.Info.Uptime = 4, true, time.Minute
+		}, kind: KindRestartLoop, hint: true},
 	}
 }
 

@@ -82,7 +82,7 @@ func TestCommonFaultIsOneCard(t *testing.T) {
 		{"The host 10.0.0.3", "ping -c 3 -- 10.0.0.3", func(f *topology.Set) { killHost(f, 2) }},
 		{"The host 10.0.0.3", "ping -c 3 -- 10.0.0.3", func(f *topology.Set) { killHost(f, 2); f.Copies.State = "blocked" }},
 		{"sentinel 10.0.0.2:26379 is not running", "ssh 10.0.0.2 'sudo systemctl start vedette-sentinel'", func(f *topology.Set) { markSentinelDown(&f.Sentinels[1], true) }},
-		{"replica 10.0.0.2:6379 is not running", "start vedette-server-m'", func(f *topology.Set) {
+		{"replica 10.0.0.2:6379 is not running", "start vedette-server-m || sudo journalctl", func(f *topology.Set) {
 			markDown(&f.Replicas[0], "refused")
 			markSentinelDown(&f.Sentinels[1], true)
 		}},

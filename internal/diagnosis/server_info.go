@@ -23,6 +23,8 @@ const (
 	maxAckAge      = 10 * time.Second // the default of min-replicas-max-lag
 	clockSkewWarn  = 2 * time.Second
 	restartsWarn   = 3
+	// restartLoopOverAfter is the uptime that ends a loop, unless the server crashed or ran out of memory.
+	restartLoopOverAfter = 25 * time.Second
 	// number of recent full or partial resyncs per replica that triggers a warning
 	syncsWarn             = 4
 	slowFsyncsWarn        = 10
@@ -154,8 +156,12 @@ func (ck *checker) reportClockSkew(addr, subject string, skew time.Duration) {
 func (ck *checker) checkTrends(s *topology.Server, subject string) {
 	t := &s.Trend
 	if t.Restarts >= restartsWarn {
-		ck.report(KindRestartLoop, s.Addr, fmt.Sprintf("%s has restarted %d times within ten minutes.", subject, t.Restarts)).
+		f := ck.report(KindRestartLoop, s.Addr, fmt.Sprintf("%s has restarted %d times within ten minutes.", subject, t.Restarts)).
 			advise("Check its log file before each restart, and dmesg for OOM kills. Once the cause is fixed, vedette acknowledge clears this finding.")
+		crashed := slices.ContainsFunc(s.Info.Signals, func(x info.Signal) bool { return x.Name == info.SignalLastExit && x.Class == info.SignalError })
+		if s.Info.ReportsSignals && !crashed && s.Info.Uptime >= restartLoopOverAfter {
+			f.Health = Healthy
+		}
 	}
 	ck.checkDiskSpace(s, subject)
 	if t.Resumed >= int64(syncsWarn*max(1, len(ck.f.Replicas))) {
