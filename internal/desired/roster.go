@@ -9,9 +9,10 @@ import (
 // Roster is what `vedette apply` has installed for a replica set or cluster. Only the diagnosis reads it, so older
 // sentinels may ignore it.
 type Roster struct {
-	Version   string    `json:"version,omitempty"` // set if vedette.yaml names a binary or a package
-	Cache     bool      `json:"cache,omitempty"`   // evictions and the loss of recent writes are intended
-	Processes []Process `json:"processes,omitempty"`
+	Version      string    `json:"version,omitempty"`       // set if vedette.yaml names a binary or a package
+	Cache        bool      `json:"cache,omitempty"`         // evictions and the loss of recent writes are intended
+	SharesMemory bool      `json:"shares_memory,omitempty"` // its hosts run several data servers
+	Processes    []Process `json:"processes,omitempty"`
 }
 
 // Process is an entry of a [Roster].
@@ -34,7 +35,7 @@ func (r Roster) Find(role, addr string) (p Process, ok bool) {
 
 // Equal reports whether r and other list the same.
 func (r Roster) Equal(other Roster) bool {
-	return r.Version == other.Version && r.Cache == other.Cache && slices.Equal(r.Processes, other.Processes)
+	return r.Version == other.Version && r.Cache == other.Cache && r.SharesMemory == other.SharesMemory && slices.Equal(r.Processes, other.Processes)
 }
 
 // check keeps other services out of the commands that findings offer.

@@ -76,6 +76,9 @@ func limitOwner(i *info.Server) string {
 
 // raiseMaxmemory returns advice and a command that add half to needed bytes, as far as every server has room.
 func raiseMaxmemory(ck *checker, advice, addr string, needed int64) (string, command) {
+	if ck.f.Config.Roster.SharesMemory {
+		return "Delete keys, or raise maxmemory in vedette.yaml: vedette apply checks that it fits beside the other sets. To find large keys", query(addr, "--memkeys")
+	}
 	b, limit := budgetOf(ck.f.Servers()...), needed+needed/2+1<<20
 	if b.smallest != nil && limit > b.safe {
 		if limit = b.safe; limit < needed+needed/8 {

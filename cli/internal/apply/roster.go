@@ -37,7 +37,7 @@ func (e *executor) publishRosters(ctx context.Context, finished bool) {
 }
 
 func (e *executor) rosterOf(set bundle.Set, previous desired.Roster, finished bool) (r desired.Roster) {
-	if r.Cache = set.Cache; e.Upgrade {
+	if r.Cache, r.SharesMemory = set.Cache, e.dir.Spec.SharesMemory(); e.Upgrade {
 		r.Version = e.Software.Version
 	}
 	for _, on := range plan.Placements(e.File) {
