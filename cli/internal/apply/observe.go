@@ -178,6 +178,8 @@ func (e *executor) readLive(ctx context.Context) (live *plan.Live, err error) {
 	for _, i := range slices.Concat(e.dir.Spec.Instances(), e.dir.Spec.Leaving) {
 		if m := i.MasterIn(p); m != nil {
 			live.Instances[i] = e.readReplicaSet(ctx, i, m, live)
+		} else if set, stays := e.File.Named(i.Set); (!stays || i.Shard > set.Shards) && !slices.Contains(e.dir.Spec.Leaving, i) {
+			live.Instances[i] = e.readUnmonitored(ctx, i)
 		}
 	}
 	for _, member := range e.File.Hosts {
@@ -208,6 +210,17 @@ func (e *executor) readLive(ctx context.Context) (live *plan.Live, err error) {
 		}
 	}
 	return live, nil
+}
+
+// readUnmonitored asks the servers of i what its removal would lose. The sentinels may have forgotten it.
+func (e *executor) readUnmonitored(ctx context.Context, i bundle.Instance) (r plan.ReplicaSet) {
+	for _, addr := range e.dir.Spec.AddrsOf(i) {
+		if s, err := e.serverInfo(ctx, addr); err == nil { // the plan starts the others first
+			slots, _ := e.countSlots(ctx, addr) // only a cluster's master has any
+			r.Keys, r.Slots = max(r.Keys, s.Keys), max(r.Slots, slots)
+		}
+	}
+	return r
 }
 
 // readReplicaSet describes m, and adds its servers to live.

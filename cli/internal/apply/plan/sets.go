@@ -207,15 +207,17 @@ func (p *planner) changeSets() {
 	if len(unwanted) == 0 {
 		return
 	}
-	text := "write bundles without " + names(unwanted)
+	text, blocked := "write bundles without "+names(unwanted), p.incomplete
 	for _, i := range unwanted {
 		if _, stays := p.g.File.Named(i.Set); !stays {
 			p.note("Applications of the set %s lose their connections. A set that is added under that name later starts empty.", i.Set)
+		} else if r := p.s.replicaSet(i); r.Master == "" && r.Slots > 0 {
+			blocked = cmp.Or(blocked, i.Monitored()+" has slots, but the sentinels do not list it; apply the previous number of shards first")
 		} else if !strings.HasPrefix(text, "wait") {
 			text = "wait until the proxies have resolved their writes in doubt, and " + text
 		}
 	}
-	if p.add(Step{Action: Withdraw, Instances: unwanted, Blocked: p.incomplete}, "%s", text); !p.lastIsBlocked() {
+	if p.add(Step{Action: Withdraw, Instances: unwanted, Blocked: blocked}, "%s", text); !p.lastIsBlocked() {
 		p.spec.Withdraw(unwanted)
 		p.record.Required, p.current = p.spec.Serial+2, nil // after any Save of this plan
 		p.refreshMembers()

@@ -109,3 +109,41 @@ func TestChangingSetsDisturbsNoOther(t *testing.T) {
 		w.checkReached(g)
 	})
 }
+
+// runnable returns the steps of one kind that the plan allows.
+func runnable(g *Goal, s *State, action Action) []Step {
+	p := Make(g, s)
+	return slices.DeleteFunc(p.Steps, func(step Step) bool { return len(p.Refusals) > 0 || step.Action != action || step.Blocked != "" })
+}
+
+// After SENTINEL REMOVE or the loss of the sentinels' state, an instance with data looks like one that was never formed.
+func TestUnmonitoredDataIsNotWithdrawn(t *testing.T) {
+	for old, replacement := range map[string]string{"shards: 2": "shards: 1", "events:": "#"} {
+		for amount := range 2 {
+			w := &world{t: t}
+			w.install(layout, nil)
+			g := w.goal(strings.Replace(layout, old, replacement, 1))
+			s := w.observe(g)
+			for _, i := range slices.DeleteFunc(w.spec.Instances(), (&planner{g: g}).isWanted) {
+				s.Live.Instances[i] = ReplicaSet{Keys: int64(amount), Slots: amount}
+			}
+			if steps := runnable(g, s, Withdraw); len(steps) != 1-amount {
+				t.Errorf("without %q, with %d keys and slots: %v", old, amount, steps)
+			}
+		}
+	}
+}
+
+func TestMaxmemoryFallsOnlyAfterResharding(t *testing.T) {
+	const file = "hosts: [x, y, z]\nsets: {a: {shards: %d, settings: {maxmemory: %dmb}}}"
+	w := &world{t: t}
+	w.install(fmt.Sprintf(file, 1, 800), nil)
+	g := w.goal(fmt.Sprintf(file, 2, 400))
+	if len(runnable(g, w.observe(g), Configure)) != 1 {
+		t.Error("the limit does not change")
+	}
+	w.lose("z")
+	if steps := runnable(g, w.observe(g), Configure); len(steps) > 0 {
+		t.Errorf("one shard still has all keys: %v", steps)
+	}
+}

@@ -71,7 +71,7 @@ type Live struct {
 
 // ReplicaSet is the state of one instance on all hosts.
 type ReplicaSet struct {
-	Master   string
+	Master   string   // empty if the sentinels do not list it; its servers may still report Slots and Keys
 	Hosts    []string // of the master and the replicas
 	Eligible []string // those to which apply may move the master
 

@@ -78,6 +78,10 @@ func (p *planner) setValuesOf(set deployfile.Set, relaxing bool) {
 		}
 	}
 	if len(settings) > 0 { // together, because one may be valid only with another
+		_, limits := settings[desired.Item{Kind: desired.KindSetting, Name: "maxmemory"}]
+		if limits && !relaxing && p.needsResharding(set) { // the limit is for the new number of shards
+			step.Blocked = cmp.Or(step.Blocked, p.incomplete)
+		}
 		step.Values = settings
 		p.add(step, "%s%s", step.Prefix, strings.Join(texts, "; "))
 	}
