@@ -82,6 +82,7 @@ func explanations() []rule {
 		}, sameSet,
 			either(ended, replication, redundancy, faults(KindNoMaxmemory))},
 		{faults(KindStalls, KindSlow), sameHost, faults(KindSentinelSlow, KindTilt, KindSlowConnections, KindDiskSlow, KindSentinelDiskSlow, KindFlapping)},
+		{func(f *Finding) bool { return f.Is(KindProxyLink) && f.Health > Healthy }, sameHost, either(link, replication)},
 		{link, sameHost, either(link, service, replication, faults(KindSlow, KindSentinelSlow, KindSentinelPartitioned), signals(info.SignalPacketLoss))},
 		{faults(KindRefused, KindSentinelRefused), sameHost, faults(KindSentinelRefused, KindProxyPort)},
 		{isOfServer, sameProcess, replication},

@@ -96,7 +96,7 @@ func (ck *checker) reportDrift(d desired.Difference, all []desired.Difference) {
 	case d.MasterLacks:
 		found.instruct("If no client needs it, delete it everywhere", ck.managementCommand("user delete", name))
 	case d.Kind == desired.KindUser:
-		found.instruct("If the master's user is the right one, give it to every server", ck.managementCommand("user set", name))
+		found.instruct("If a change on the master was a mistake, undo it there. Only if the master's user is the right one, give it to every server", ck.managementCommand("user set", name))
 	case d.Name == "masterauth":
 		found.instruct("Check masteruser, or set a password that all servers accept", ck.managementCommand("config set", name, "--value-file", "FILE"))
 	case !desired.Manageable(d.Name):

@@ -155,7 +155,7 @@ var catalog = [...]KindInfo{
 	{KindNoSpareInSync, Degraded, 0, "no-loss mode: one more failure will block writes; a hint with two data servers and a witness"},
 	{KindNotDurable, Degraded, 0, "no-loss mode: a setting such as `appendfsync no` has ended the power-failure guarantee; a hint if the servers never had it"},
 	{KindNotApplied, Degraded, 0, "the sentinels cannot apply a managed setting or user to a server"},
-	{KindDrift, Degraded, 0, "a user or setting differs between the servers, so a failover would change what clients see; a hint if it is harmless"},
+	{KindDrift, Degraded, outlook, "a user or setting differs between the servers, so a failover would change what clients see; a hint if it is harmless"},
 	{KindSiteDown, Degraded, 0, "only the standby site of distant-zones responds"},
 	{KindStandbyLag, Degraded, 0, "a distant standby is more than ten seconds behind"},
 	{KindStandbySite, Degraded, 0, "the standby site of distant-zones has too few servers, or replies wait for it"},

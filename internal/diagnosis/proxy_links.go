@@ -26,7 +26,11 @@ func (ck *checker) checkProxyLinks() (reported []string) {
 func (ck *checker) reportProxyLink(p *topology.Proxy) {
 	fault := p.LinkFault
 	found := ck.reportProxy(KindProxyLink, p, fmt.Sprintf("The proxy %s cannot reach the master %s: %s.", p.Label(), p.Master, fault.Cause))
-	found.peer = p.Master
+	if found.peer = p.Master; slices.ContainsFunc(ck.f.Replicas, func(r topology.Server) bool {
+		return hostOf(r.Addr) == hostOf(p.Label()) && r.Up && (r.Copy != "" || !r.LinkUp)
+	}) {
+		found.impact(found.Cause).Cause = fmt.Sprintf("The network from %s to the master %s has failed.", hostOf(p.Label()), p.Master)
+	}
 	advice := fmt.Sprintf("Check the network and the firewalls between %s and %s.", hostOf(p.Label()), hostOf(p.Master))
 	if fault.Relay != "" {
 		found.AffectsClients = false

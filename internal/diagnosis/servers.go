@@ -236,7 +236,8 @@ func (ck *checker) reportUnresponsive(s *topology.Server, subject string) *Findi
 		return ck.addCountdown(f, s, "busy").advise("Once it responds, see which commands are slow", query(s.Addr, "SLOWLOG GET"))
 	}
 	if slices.ContainsFunc(ck.f.Sentinels, func(n topology.Sentinel) bool { return n.Answers() && hostOf(n.Addr) == hostOf(s.Addr) }) {
-		return ck.addCountdown(f, s, "unresponsive").advise("Its host responds, so the process is frozen or overloaded, or a network filter blocks its port.")
+		f.Cause += " Its host is up, so the process is frozen or its port is blocked."
+		return ck.addCountdown(f, s, "unresponsive").advise("Check the state and the load of the process, and the network filters on the way.")
 	}
 	return ck.addCountdown(f, s, "unresponsive").advise("Check its host and network.")
 }

@@ -78,7 +78,7 @@ func (ck *checker) reportSignal(r *topology.Report, s *info.Signal) (f *Finding)
 	}
 	switch s.Class {
 	case info.SignalStart:
-		f = ck.report(KindNextStart, r.Addr, subject+" would not start again: "+text+".").impact("It works now, but a restart or a crash would leave it down.").
+		f = ck.report(KindNextStart, r.Addr, subject+" would not start again: "+text+".").impact("It is running, but a restart or a crash would leave it down.").
 			advise("Repair or restore that file before any restart. This finding clears within seconds.")
 		switch file := shellquote.Quote(s.File); {
 		case strings.HasSuffix(s.Text, info.NoInodes):

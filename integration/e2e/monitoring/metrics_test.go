@@ -100,7 +100,8 @@ func TestMonitoring(t *testing.T) {
 var (
 	metricName = regexp.MustCompile(`\bvedette_[a-z0-9_]+`)
 	// conditionalMetrics are exported only with a proxy, a signal, recent requests, TLS, the AOF or cluster mode.
-	conditionalMetrics = []string{"vedette_proxy_probe_success", "vedette_proxy_probe_seconds", "vedette_server_signals_total", "vedette_server_request_latency_seconds",
+	conditionalMetrics = []string{
+		"vedette_sentinel_standby_lag_seconds", "vedette_proxy_probe_success", "vedette_proxy_probe_seconds", "vedette_server_signals_total", "vedette_server_request_latency_seconds",
 		"vedette_server_tls_certificate_expiry_timestamp_seconds", "vedette_server_cluster_up", "vedette_server_cluster_slots_open",
 		"vedette_server_cluster_nodes", "vedette_server_cluster_slots_assigned", "vedette_server_aof_fsyncs_total"}
 )
