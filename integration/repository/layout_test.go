@@ -47,7 +47,7 @@ const (
 	pureLibraries packageSet = ` bytes cmp container/heap crypto/sha256 encoding/base64 encoding/hex encoding/json errors fmt iter
 		maps math math/bits slices sort strconv strings time unicode/... ./internal/failpoint ./internal/info
 		./internal/lineage/generation ./internal/ordered ./internal/proxymsg ./internal/slot ./internal/text/bit
-		./internal/text/human ./internal/text/plural ./internal/text/shellquote ./server/cluster/wire `
+		./internal/text/glob ./internal/text/release ./internal/text/human ./internal/text/plural ./internal/text/shellquote ./server/cluster/wire `
 )
 
 // An importRule restricts the imports of non-test files.
