@@ -41,7 +41,7 @@ func TestProbesReportTheWritePath(t *testing.T) {
 			admin("ACL", "SETUSER", "default", "+@write")
 			expect("1", "is healthy")
 			admin("ACL", "SETUSER", "proxy", "resetpass", ">other")
-			time.Sleep(30 * time.Second)
+			time.Sleep(2 * time.Minute) // a few failed logins are only a hint
 			if why := sentinel("SENTINEL", "WHY", s.Name).Array[0].Text(); strings.Contains(why, "is healthy") {
 				t.Errorf("with a wrong password: %s", why)
 			}

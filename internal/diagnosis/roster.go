@@ -35,7 +35,7 @@ func checkAbsentProxies(ck *checker) {
 			state += ", or its host is down or cannot reach the sentinels"
 		}
 		f := ck.report(KindProxyMissing, p.Addr, fmt.Sprintf("The proxy on %s %s.", hostOf(p.Name), state)).impact(since).
-			impact("The applications there are not served.").advise("If the host is retired, delete it from vedette.yaml, and run vedette apply.")
+			impact("The applications there are not served.").advise("If it does run, sudo vedette status on that host says why it reaches no sentinel. If the host is retired, delete it from vedette.yaml, and run vedette apply.")
 		f.AffectsClients, f.process = true, process{role: topology.RoleProxy, addr: p.Name, stopped: p.Stopped, silent: !p.Stopped}
 	}
 }

@@ -40,10 +40,10 @@ func Open(d *admin.Deployment, p *admin.Snapshot) (*Group, error) {
 	}
 	var names []string
 	for i := range p.Masters {
-		names = append(names, p.Masters[i].Name)
+		names = append(names, cmp.Or(p.Masters[i].Cluster, p.Masters[i].Name))
 	}
 	if len(names) > 1 && slices.ContainsFunc(p.Masters, func(m admin.Master) bool { return m.Cluster != g.Name }) {
-		return nil, fmt.Errorf("%w (use --master)", admin.AmbiguousError{Names: names})
+		return nil, fmt.Errorf("%w (use --master)", admin.AmbiguousError{Names: slices.Compact(names)})
 	}
 	return g, nil
 }
