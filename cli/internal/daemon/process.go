@@ -195,6 +195,8 @@ func (p *process) abort(err error, d *daemon) int {
 		reason = strings.TrimSuffix(reason, "Check logs for more info.") + logged
 	} else if what, ok := strings.CutSuffix(reason, ", check server logs. Exiting."); ok && logged != "" {
 		reason = what + ": " + logged
+	} else if _, why, ok := strings.Cut(logged, "bind: "); ok && strings.HasSuffix(reason, ", aborting.") {
+		reason = strings.TrimSuffix(reason, ", aborting.") + ": " + why
 	}
 	p.exit.Fail(reason)
 	p.log.Error().Msg(err.Error())
