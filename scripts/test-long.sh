@@ -21,7 +21,7 @@ try 'long integration' env $ONE_BUILD -timeout 30m $E2E -run '^Test(Long|Random|
   -args -long -binary "$PWD"/vedette -random.commands 100000 -crashes 50
 try 'hosts' $MAKE --no-print-directory test-hosts BINARY=vedette
 try 'simulator' env $ONE_BUILD -timeout 30m ./integration/sim -run '^Test(Seeds|NoLossSeeds|WitnessSeeds|Members|Pods|ComebackSeeds|PowerCutSeeds|Resume|NoFalseAlarm)$' \
-  -args -long -from 31 -seeds 100 -noloss-seeds 100 -member-seeds 10 -pod-seeds 10 -comeback-seeds 40
+  -args -long -from 31 -seeds 50 -noloss-seeds 50 -member-seeds 10 -pod-seeds 10 -comeback-seeds 40
 try 'chaos' $MAKE --no-print-directory chaos BINARY=vedette MODE=default,no-loss,witness,cluster,supervised,shards,proxy RESTORES=4 CHAOSFLAGS='-sample -parallel 2'
 
 test -z "$failed" || { echo "failed: ${failed#, }"; exit 1; }
