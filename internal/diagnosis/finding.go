@@ -196,7 +196,11 @@ func Merge(found []Finding) []Finding {
 
 // mergeHost merges g, another replica set's finding about the same host, into f.
 func (f *Finding) mergeHost(g *Finding) {
-	f.Consequence = strings.TrimSpace(f.labeledConsequence() + " " + g.labeledConsequence())
+	if before, shared := strings.CutSuffix(f.labeledConsequence(), ": "+g.Consequence); shared && g.Master != "" {
+		f.Consequence = before + ", " + g.labeledConsequence()
+	} else {
+		f.Consequence = strings.TrimSpace(f.labeledConsequence() + " " + g.labeledConsequence())
+	}
 	f.Master, f.Health = "", max(f.Health, g.Health)
 	f.covers = slices.Compact(slices.Sorted(slices.Values(slices.Concat(f.covers, g.covers))))
 	f.Cause = hostDownText(hostOf(f.About), f.covers)

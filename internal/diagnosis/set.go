@@ -322,6 +322,9 @@ func (ck *checker) checkOwnClock() {
 }
 
 func hostDownText(host string, addrs []string) string {
+	if len(addrs) > 3 {
+		addrs = []string{fmt.Sprintf("its %d processes", len(addrs))}
+	}
 	return fmt.Sprintf("The host %s is unreachable: %s are not responding.", host, human.List(addrs))
 }
 
