@@ -19,12 +19,12 @@ func (ck *checker) checkBackups() {
 		return
 	}
 	r, stale := b.Judge(ck.f.At)
-	if stale == "" {
+	silent, listed := b.StoppedReporting(&r, ck.f.At), backupProcess(ck.f).addr != ""
+	if stale == "" && !(listed && silent && r.Scheduled()) {
 		return
 	}
 	found := ck.report(KindBackupStale, "", staleBackupCause(b.Name, &r, stale))
 	found.Master = b.Name
-	silent := b.StoppedReporting(&r, ck.f.At)
 	found.process = backupProcess(ck.f)
 	if found.process.silent = silent; r.Scheduled() && silent {
 		where := strings.TrimSuffix(" on "+hostOf(found.process.addr), " on ")
@@ -50,6 +50,8 @@ func (ck *checker) checkBackups() {
 
 func staleBackupCause(name string, r *topology.BackupRecord, stale string) string {
 	switch {
+	case stale == "":
+		return "New writes are not backed up."
 	case stale == topology.BackupMissing:
 		return fmt.Sprintf("Backup data of %s has disappeared from %s or is unusable, and no new backup has replaced it yet.", name, r.Location)
 	case r.ID == "":

@@ -93,6 +93,7 @@ func explanations() []rule {
 		{faults(KindNoMajority), anywhere, faults(KindSentinelPartitioned, KindWritesBlocked, KindGuardWaiting)},
 		{func(f *Finding) bool { return f.process.role == topology.RoleBackup && !f.Is(KindBackupStale) }, anywhere, faults(KindBackupStale)},
 		{faults(KindAwaitingServer), sameSet, faults(KindGuardWaiting)},
+		{faults(KindSignal), sameError, faults(KindSignal, KindNextStart)},
 		{faults(KindConnectionsRejected), sameSet, service},
 		{signals("WRONGPASS"), sameProcess, signals("NOAUTH")},
 		{faults(KindAuthFailures), sameSet, faults(KindNoReplica)},
@@ -184,4 +185,10 @@ func sameFault(cause, effect *Finding) bool {
 // changesSetting reports whether the remedy of a cause replaces, on all servers, the value that has drifted.
 func changesSetting(cause, drift *Finding) bool {
 	return !cause.Is(KindDrift) && strings.Contains(cause.Advice, "vedette config set "+drift.topic+" ")
+}
+
+// sameError matches the messages from one host that end with the same system error.
+func sameError(cause, effect *Finding) bool {
+	i := strings.LastIndex(cause.Cause, ": ")
+	return i >= 0 && sameHost(cause, effect) && strings.HasSuffix(effect.Cause, cause.Cause[i:])
 }

@@ -114,6 +114,15 @@ func TestCommonFaultIsOneCard(t *testing.T) {
 				f.Master.Info.Signals = append(f.Master.Info.Signals, info.Signal{Name: name, Class: info.SignalRefusal, Count: 99, Persistent: true, Example: info.Example{Text: text}})
 			}
 		}},
+		{"on vault has stopped reporting", "ping -c 3 -- vault && ", func(f *topology.Set) {
+			f.Backups = &topology.Backups{Name: "m", Records: []topology.BackupRecord{{LastReported: f.At.Add(-time.Minute),
+				BackupReport: topology.BackupReport{ID: "1", Taken: f.At.Add(-time.Hour), EveryMs: 86400000}}}}
+		}},
+		{"too many open files", "journalctl", func(f *topology.Set) {
+			for _, name := range []string{"accept", "open"} {
+				f.Master.Info.Signals = append(f.Master.Info.Signals, info.Signal{Name: name, Class: info.SignalWarning, Persistent: true, Example: info.Example{Text: name + ": too many open files"}})
+			}
+		}},
 		{"not start after a reboot", "enable vedette-server-m", func(f *topology.Set) { f.Replicas[0].Info.Signals = lastingHint(info.SignalNotEnabled) }},
 		{"Vedette 0.9.0 runs on 10.0.0.3, instead of 0.10.0", "", func(f *topology.Set) {
 			f.Master.Info.Version, f.Replicas[1].Info.Version = "Vedette 0.10.0", "Vedette 0.9.0"

@@ -193,7 +193,7 @@ var catalog = [...]KindInfo{
 	{KindTwoNames, Degraded, shared, "one replica set is monitored under two names"},
 	{KindContested, Degraded, 0, "another sentinel cluster also monitors the master"},
 	{KindCertificateSoon, Degraded, shared | outlook, "a TLS certificate expires soon"},
-	{KindBackupStale, Degraded, 0, "the last good backup is overdue, a continuous backup has stalled, or no backup has succeeded"},
+	{KindBackupStale, Degraded, 0, "the last good backup is overdue, a continuous backup has stalled, no backup has succeeded, or the process that `vedette apply` installed has stopped"},
 	{KindNotEnabled, Degraded, outlook, "a systemd unit would not start after a reboot; a hint unless `vedette apply` has installed it"},
 	{KindVersion, Degraded, shared | outlook, "an upgrade is unfinished; a hint unless `vedette.yaml` names the version"},
 	{KindGuardUnconfirmed, Healthy, 0, "a restarted master accepts writes although no sentinel has confirmed its role"},

@@ -115,6 +115,9 @@ func (p *TrendTracker) Trend(at time.Time, i *Info) (t topology.Trend) {
 			*n = 0
 		}
 	}
+	if at.Sub(p.longGrewAt[3]) > restartLoopOverAfter { // restarts of replicas count too
+		t.Resumed = 0
+	}
 	if t.FullSyncs > 0 {
 		t.SinceFullSync = at.Sub(p.longGrewAt[0])
 	}
