@@ -50,6 +50,7 @@ type cluster struct {
 
 	presented atomic.Pointer[facade.Cluster]
 	seeds     atomic.Pointer[[]string] // the configured sentinels
+	scripts   session.ScriptPool
 
 	mu       sync.Mutex
 	byNumber map[int]*endpoint
@@ -111,6 +112,9 @@ func (c *cluster) openShard(number int) *endpoint {
 
 func (c *cluster) add(number int, x *endpoint) {
 	c.byNumber[number], x.router.shard = x, &shardRouter{cluster: c, number: number}
+	for _, l := range loopsOf(x.ports) {
+		l.shared.ShareScripts(&c.scripts)
+	}
 }
 
 // startShard starts an endpoint whose sessions are on the given shard.

@@ -225,7 +225,7 @@ func (sh *Shared) RestorePort(v SavedPort) {
 	defer port.Unlock()
 	port.restarts, port.cursorOrigin, port.switchedAt = v.Restarts, v.CursorOrigin.restore(), v.SwitchedAt
 	for _, body := range v.Scripts {
-		port.scripts.put(sha1.Sum([]byte(body)), &script{body: body}, len(body)+scriptOverheadBytes)
+		port.putScript(sha1.Sum([]byte(body)), &script{body: body})
 	}
 	for _, id := range v.Identifiers {
 		port.issuers.put(identifierKey(id.Key), id.Issuer.restore(), 1)

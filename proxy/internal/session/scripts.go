@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/vedette-ha/vedette/internal/resp"
 )
@@ -25,6 +26,51 @@ const (
 type script struct {
 	body     string
 	loadedOn []origin
+}
+
+// ScriptPool holds the scripts of all ports of a cluster, so that a shard gets those that only others have run.
+// The zero value is empty. It is locked after a port's state.
+type ScriptPool struct {
+	mu     sync.Mutex
+	bodies cache[[sha1.Size]byte, string]
+}
+
+// ShareScripts adds the port to a pool. Its sessions must not have started.
+func (sh *Shared) ShareScripts(pool *ScriptPool) {
+	port := sh.lock()
+	defer port.Unlock()
+	port.pool = pool
+}
+
+// with calls f under the lock, unless p is nil.
+func (p *ScriptPool) with(f func()) {
+	if p != nil {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		p.bodies.limit = maxScriptBytes
+		f()
+	}
+}
+
+// findScript looks in the port's cache, and then in the pool.
+func (port *portState) findScript(sum [sha1.Size]byte) (*script, bool) {
+	sc, ok := port.scripts.get(sum)
+	if !ok {
+		port.pool.with(func() {
+			if body, pooled := port.pool.bodies.get(sum); pooled {
+				sc = &script{body: body}
+			}
+		})
+	}
+	return sc, sc != nil
+}
+
+func (port *portState) putScript(sum [sha1.Size]byte, sc *script) {
+	cost := len(sc.body) + scriptOverheadBytes
+	if port.scripts.recent[sum] == nil { // a frequent script does not contend for the pool
+		port.pool.with(func() { port.pool.bodies.put(sum, sc.body, cost) })
+	}
+	port.scripts.put(sum, sc, cost)
 }
 
 // scriptForm is how an EVALSHA was last sent.
@@ -48,7 +94,7 @@ func (s *Session) missingScript(args [][]byte) (body string, missing bool) {
 	}
 	port := s.shared.lock()
 	defer port.Unlock()
-	if sc, ok := port.scripts.get(decodeSum(args[1])); ok && !slices.Contains(sc.loadedOn, s.origin) {
+	if sc, ok := port.findScript(decodeSum(args[1])); ok && !slices.Contains(sc.loadedOn, s.origin) {
 		return sc.body, true
 	}
 	return "", false
@@ -196,6 +242,7 @@ func (sh *Shared) trackScript(k kind, args [][]byte, o origin) {
 	if k == kindScriptFlush {
 		port.scripts = cache[[sha1.Size]byte, *script]{limit: maxScriptBytes}
 		port.fetched = cache[string, struct{}]{limit: port.fetched.limit}
+		port.pool.with(func() { port.pool.bodies = cache[[sha1.Size]byte, string]{} })
 	}
 	if k == kindScriptFlush || len(args) < 3 {
 		return
@@ -208,7 +255,7 @@ func (sh *Shared) trackScript(k kind, args [][]byte, o origin) {
 	if k != kindEvalSHA {
 		sum = sha1.Sum(text)
 	}
-	sc, ok := port.scripts.get(sum)
+	sc, ok := port.findScript(sum)
 	if !ok {
 		if k == kindEvalSHA {
 			return
@@ -218,13 +265,13 @@ func (sh *Shared) trackScript(k kind, args [][]byte, o origin) {
 	if !slices.Contains(sc.loadedOn, o) {
 		sc.loadedOn = append(sc.loadedOn[max(len(sc.loadedOn)-maxScriptOrigins+1, 0):], o)
 	}
-	port.scripts.put(sum, sc, len(sc.body)+scriptOverheadBytes)
+	port.putScript(sum, sc)
 }
 
 func (sh *Shared) hasScript(sha []byte) bool {
 	port := sh.lock()
 	defer port.Unlock()
-	_, ok := port.scripts.get(decodeSum(sha))
+	_, ok := port.findScript(decodeSum(sha))
 	return ok
 }
 

@@ -50,6 +50,7 @@ type Shared struct {
 type portState struct {
 	sync.Mutex // guards the fields below, and the scripts in the cache
 	scripts    cache[[sha1.Size]byte, *script]
+	pool       *ScriptPool // nil unless the port belongs to a cluster
 	issuers    cache[identifierKey, origin]
 	redirects  cache[clientKey, struct{}]
 	fetched    cache[string, struct{}] // scripts for which SCRIPT SHOW has been sent
