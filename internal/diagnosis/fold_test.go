@@ -222,3 +222,13 @@ func TestLostSiteIsNamedFirstWithEveryRemedy(t *testing.T) {
 		}
 	}
 }
+
+func TestSmallActiveSiteIsFixedInTheFile(t *testing.T) {
+	f := applied()
+	f.Zones.Distant, f.Copies.State, f.Copies.Have = "west", "degraded", 2
+	f.Replicas[1].Async, f.Replicas[1].Copy = true, topology.CopyStandby
+	found := Diagnose(f)
+	if !slices.ContainsFunc(found, func(x Finding) bool { return x.Is(KindNoSpareInSync) && strings.Contains(x.Remedy, "vedette.yaml") }) {
+		t.Errorf("%+v", found)
+	}
+}

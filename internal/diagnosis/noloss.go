@@ -75,6 +75,8 @@ func (ck *checker) checkNoLoss() {
 	case c.State == "degraded" && c.Consistency && c.Have == c.Need: // checkFiles or checkDurability does
 	case lacksSpareByDesign(ck.f):
 		ck.reportWitnessLayout(c)
+	case len(localReplicas(ck.f)) < c.Need && ck.f.Zones.Distant != "" && len(ck.f.Config.Roster.Processes) > 0:
+		ck.report(kind, "", impact).advise("To tolerate a server failure, add a host in the active site to vedette.yaml, and run vedette apply.")
 	case len(localReplicas(ck.f)) < c.Need:
 		ck.report(kind, "", impact).advise("Add a replica to tolerate a server failure: " + ck.addReplicaCommand("HOST:PORT"))
 	case c.OtherZone && c.State != "blocked":

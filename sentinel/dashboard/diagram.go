@@ -104,6 +104,8 @@ func lagText(r overview.Replica) string {
 		return "no link to the master"
 	case r.LagBytes < 0:
 		return "connected"
+	case r.LagSeconds < 1 && r.Async:
+		return "online"
 	case r.LagSeconds < 1:
 		return "in sync"
 	}

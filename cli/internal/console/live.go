@@ -177,7 +177,7 @@ func liveState(r *admin.Replica) cell {
 	}
 	state := replicaState(r)
 	if r.LinkUp && !r.Syncing && !r.Loading && !r.Diverged {
-		state.text = "in sync"
+		state.text = linkedText(r)
 	}
 	if r.Unfit != "" {
 		state = cell{"ineligible", yellow}

@@ -256,7 +256,15 @@ func replicaState(r *admin.Replica) cell {
 	case r.Lag < 0:
 		return cell{"connected", green}
 	}
-	return cell{"in sync", green}
+	return cell{linkedText(r), green}
+}
+
+// linkedText is the state of a replica that keeps up. An asynchronous standby is not in the in-sync set.
+func linkedText(r *admin.Replica) string {
+	if r.Async {
+		return "online"
+	}
+	return "in sync"
 }
 
 func replicaRow(r *admin.Replica) []cell {

@@ -61,6 +61,19 @@ func localReplicas(m *admin.Master) (n int) {
 	return n
 }
 
+// isAsync reports whether the server p is a distant standby.
+func (s *state) isAsync(p *process) bool {
+	return slices.ContainsFunc(s.Master(p.set).Replicas, func(r admin.Replica) bool { return r.Async && r.Addr == p.Addr })
+}
+
+// needsNoSpare reports whether a set has a distant standby, and an active site whose servers are all in sync and
+// keep running.
+func (s *state) needsNoSpare(o *Policy, name string) bool {
+	m, set := s.Master(name), s.sets[name]
+	return m != nil && localReplicas(m) < len(m.Replicas) && set.noLoss == "degraded" && set.inSync >= max(localReplicas(m), set.minInSync) &&
+		!slices.ContainsFunc(s.processes, func(p process) bool { return p.set == m.Name && o.selects(&p) && !s.isAsync(&p) })
+}
+
 // downtime returns why writes stop while p restarts, even if all other processes are healthy, or "".
 func (s *state) downtime(p *process) string {
 	if p.Role == service.Sentinel {
@@ -69,9 +82,9 @@ func (s *state) downtime(p *process) string {
 	switch set, replicas := s.sets[p.set], localReplicas(s.Master(p.set)); {
 	case p.leads && !s.needsFailover(p):
 		return p.set + " has no replica that can take over"
-	case set.noLoss != "" && set.minInSync > 0 && replicas <= set.minInSync:
+	case set.noLoss != "" && set.minInSync > 0 && replicas <= set.minInSync && !s.isAsync(p):
 		return fmt.Sprintf("%s is in no-loss mode, and needs its %s in sync", p.set, plural.Count(replicas, "replica"))
-	case set.minReplicas > 0 && replicas <= set.minReplicas:
+	case set.minReplicas > 0 && replicas+bit.Of(s.isAsync(p)) <= set.minReplicas:
 		return fmt.Sprintf("%s has %s, and min-replicas-to-write is %d", p.set, plural.Count(replicas, "replica"), set.minReplicas)
 	}
 	return ""
@@ -104,7 +117,8 @@ func (s *state) excludedOnPurpose(w *admin.Warning) bool {
 func (s *state) ready(o *Policy) error {
 	for i := range s.Warnings {
 		w := &s.Warnings[i]
-		accepted := o.AllowDowntime && w.Is(diagnosis.KindNoSpareInSync, diagnosis.KindNoReplica) || s.excludedOnPurpose(w)
+		accepted := o.AllowDowntime && w.Is(diagnosis.KindNoSpareInSync, diagnosis.KindNoReplica) || s.excludedOnPurpose(w) ||
+			w.Is(diagnosis.KindNoSpareInSync) && s.needsNoSpare(o, w.Master)
 		if w.Health > admin.Healthy && !w.CountsRecentEvents() && !w.IsDeviation() && !accepted && !slices.Contains(o.Ignore, w.Kind) {
 			return fmt.Errorf("%s (finding %q)", w.Line(), w.Kind)
 		}
@@ -156,7 +170,8 @@ func (s *state) setReady(o *Policy, m *admin.Master) error {
 	}
 	// A master that may continue alone is left alone only if it has no second replica.
 	spare := set.noLoss == "safe" && set.inSync > set.minInSync && set.inSync >= min(localReplicas(m), 2)
-	accepted := o.AllowDowntime && (set.noLoss == "safe" || set.noLoss == "degraded") && set.inSync >= min(localReplicas(m), set.minInSync)
+	accepted := o.AllowDowntime && (set.noLoss == "safe" || set.noLoss == "degraded") && set.inSync >= min(localReplicas(m), set.minInSync) ||
+		s.needsNoSpare(o, m.Name)
 	if set.settled && !spare && !accepted && set.noLoss == "degraded" && set.inSync == localReplicas(m) {
 		return fmt.Errorf("%s has no in-sync replica to spare (no-loss-state degraded); --allow-downtime accepts that", m.Name)
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -122,6 +123,29 @@ func TestJournal(t *testing.T) {
 		j, err := openJournal(dir, []string{"a", tt.sentinel}, tt.selection, now.Add(tt.after))
 		if j.close(); err != nil || (j.RunIDs != nil) != tt.resumes {
 			t.Errorf("%+v: %v, %v", tt, j.RunIDs, err)
+		}
+	}
+}
+
+func TestActiveSiteWithoutSpare(t *testing.T) {
+	for _, tt := range []struct {
+		policy   Policy
+		inSync   int
+		proceeds bool
+	}{
+		{Policy{Hosts: []string{"c"}}, 1, true},
+		{Policy{Master: "other"}, 1, true},
+		{Policy{Hosts: []string{"c"}}, 0, false},
+		{Policy{Hosts: []string{"b"}}, 1, false},
+		{Policy{}, 1, false},
+	} {
+		s := healthy()
+		s.Masters[0].Replicas[1].Async = true
+		s.sets["m"] = set{noLoss: "degraded", inSync: tt.inSync, minInSync: 1, settled: true}
+		s.Warnings = []admin.Warning{{Kind: "copies", Health: admin.Degraded, Master: "m"}}
+		selected := slices.DeleteFunc(slices.Clone(s.processes), func(p process) bool { return !tt.policy.selects(&p) })
+		if err := cmp.Or(s.refusal(&tt.policy, selected), s.ready(&tt.policy)); (err == nil) != tt.proceeds {
+			t.Errorf("%+v: %v", tt, err)
 		}
 	}
 }

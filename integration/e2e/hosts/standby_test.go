@@ -20,7 +20,7 @@ func TestDistantStandby(t *testing.T) {
 	awaitStandbys := func(site []string) {
 		t.Helper()
 		for _, host := range site {
-			f.AwaitOutput("vedette status | grep 'replica *"+host+"' | grep -E 'in sync|behind'", "asynchronous standby, lag 0 s")
+			f.AwaitOutput("vedette status | grep 'replica *"+host+"' | grep -E 'online|behind'", "asynchronous standby, lag 0 s")
 		}
 	}
 	f.Run("vedette apply --yes")
