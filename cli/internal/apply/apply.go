@@ -62,6 +62,7 @@ type executor struct {
 
 func newExecutor(d *bundle.Directory, o Options) *executor {
 	o.File = o.File.Anchored(d.Spec.Master)
+	o.LimitForce(&d.Spec)
 	return &executor{Options: o, dir: d, state: plan.State{Spec: d.Spec, Hosts: map[string]plan.Host{}}, surveyed: map[string]bool{}}
 }
 

@@ -321,8 +321,8 @@ func (e *executor) setLimit(ctx context.Context, addr, value string) error {
 	size, _ := conf.ParseMemory(value)
 	err := service.Await(ctx, "memory to be freed", min(e.Wait, briefWait), e.detail, func() (bool, error) {
 		s, err := e.serverInfo(ctx, addr)
-		if limit := int64(size); limit > 0 && s.MemoryCounted > limit && (s.MemoryMax == 0 || s.MemoryMax > limit) && !e.Force {
-			err = fmt.Errorf("%s uses %s; give its set a higher maxmemory, or add --force to evict its keys or stop its writes", addr, human.Size(s.MemoryCounted))
+		if limit := int64(size); limit > 0 && s.MemoryCounted > limit && (s.MemoryMax == 0 || s.MemoryMax > limit) && !e.MayHarm() {
+			err = fmt.Errorf("%s uses %s; give its set a higher maxmemory, or add --force to evict its keys or stop its writes%s", addr, human.Size(s.MemoryCounted), e.ForceHint())
 		}
 		return err == nil, err
 	})

@@ -205,7 +205,11 @@ func (e *executor) configure(ctx context.Context, step plan.Step) error {
 		}
 	}
 	if len(settings) > 0 {
-		if err := commit(ctx, e.groups[step.Set], desired.Change{Op: desired.SetSettings, Settings: settings, Force: e.Force}); err != nil || len(options) == 0 {
+		err := commit(ctx, e.groups[step.Set], desired.Change{Op: desired.SetSettings, Settings: settings, Force: e.MayHarm()})
+		if err != nil && e.ForceHint() != "" {
+			return fmt.Errorf("%w%s", err, e.ForceHint())
+		}
+		if err != nil || len(options) == 0 {
 			return err
 		}
 	}

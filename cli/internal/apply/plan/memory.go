@@ -87,9 +87,9 @@ func (p *planner) limitMemory(rising bool) {
 		case rising != (low && !high) || !low && !high:
 		case limit < minShare:
 			object("hosts have no memory left for the set %s; lower the maxmemory of another set, or give it one", set.Name)
-		case !rising && used > share-share/tolerance && !p.g.Force:
-			object("set %s uses %s, but its share of the memory is %s; give the sets a maxmemory, or add --force to evict its keys or stop its writes",
-				set.Name, human.Size(used), human.Size(share))
+		case !rising && used > share-share/tolerance && !p.g.MayHarm():
+			object("set %s uses %s, but its share of the memory is %s; give the sets a maxmemory, or add --force to evict its keys or stop its writes%s",
+				set.Name, human.Size(used), human.Size(share), p.g.ForceHint())
 		default:
 			p.add(Step{Action: Limit, Set: set.Name, Instances: p.instancesOf(set.Name), Bytes: limit, Blocked: p.incomplete},
 				"limit each server of %s to %s, its share of the memory (maxmemory)", set.Name, human.Size(limit))

@@ -9,6 +9,8 @@ import (
 
 	"github.com/vedette-ha/vedette/cli/internal/deployfile"
 	"github.com/vedette-ha/vedette/cli/internal/service"
+	"github.com/vedette-ha/vedette/internal/acl"
+	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/internal/reference"
 	"github.com/vedette-ha/vedette/internal/reference/bundle"
 	"github.com/vedette-ha/vedette/internal/text/bit"
@@ -68,6 +70,17 @@ func (p *planner) lacksOnlyNewServers(on Placement) bool {
 	return units[service.Sentinel].Running && units[ServerOf(p.spec.Instances()[0])].Running && !p.hasUnit(on, func(u Unit) bool { return !u.Running || !u.Enabled })
 }
 
+// noteClusterUsers names the users that lack a command with which cluster clients start.
+func (p *planner) noteClusterUsers(set deployfile.Set) {
+	for _, name := range slices.Sorted(maps.Keys(set.Users)) {
+		user := acl.Preview(frontend.RoleServer.ACL(), strings.Fields(set.Users[name]))
+		lacking := slices.DeleteFunc([]string{"info", "command", "cluster|slots"}, func(command string) bool { return user.MayRun(command) })
+		if len(lacking) > 0 {
+			p.note("Cluster clients may fail to start as the user %s of %s. Add +%s to its rules.", name, set.Name, strings.Join(lacking, " +"))
+		}
+	}
+}
+
 // firstWithSets is the first release that installs more than one unsharded set.
 const firstWithSets = "0.3.0"
 
@@ -89,6 +102,11 @@ func (p *planner) checkSets() (valid bool) {
 			p.refuse("the set %s cannot gain or lose the key shards, which changes its clients' protocol; add another set, and move the data with vedette migrate", set.Name)
 		case differs(wanted.Port, set.Port), differs(wanted.ShardPorts, set.ShardPorts), differs(wanted.ServerPort, set.ServerPort):
 			p.refuse("the ports of the set %s cannot change; see %s/application/README.md", set.Name, p.s.Path)
+		}
+	}
+	for _, set := range p.g.File.Sets() {
+		if set.Shards > 0 {
+			p.noteClusterUsers(set)
 		}
 	}
 	if p.spec.IsPlain() {

@@ -147,3 +147,30 @@ func TestMaxmemoryFallsOnlyAfterResharding(t *testing.T) {
 		t.Errorf("one shard still has all keys: %v", steps)
 	}
 }
+
+func TestForcedRemovalKeepsMemoryChecks(t *testing.T) {
+	w := &world{t: t}
+	w.install(layout, nil)
+	w.used = map[string]int64{"orders": 1500 << 20}
+	for events, refused := range map[string]bool{"events:": false, "#": true} {
+		g := w.goal(strings.Replace(layout, "events:", events, 1) + "  jobs: {}\n  mail: {}\n  logs: {}\n")
+		g.Force = true
+		s := w.observe(g)
+		g.LimitForce(&s.Spec)
+		if p := Make(g, s); strings.Contains(fmt.Sprint(p.Refusals), "set orders uses") != refused {
+			t.Errorf("%s: refusals %q", events, p.Refusals)
+		}
+	}
+}
+
+func TestClusterUsersAreNoted(t *testing.T) {
+	for rules, want := range map[string]string{"+@read": "+info +command +cluster|slots", "+@all -@dangerous": "+info", "+@all": ""} {
+		w := &world{t: t}
+		w.install(layout, nil)
+		g := w.goal(strings.Replace(layout, "+@read", rules, 1))
+		_, rest, _ := strings.Cut(fmt.Sprint(Make(g, w.observe(g)).Notes), "reports of events. Add ")
+		if got, _, _ := strings.Cut(rest, " to "); got != want {
+			t.Errorf("%s: got %q, want %q", rules, got, want)
+		}
+	}
+}

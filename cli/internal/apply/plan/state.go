@@ -29,6 +29,29 @@ type Goal struct {
 	SkipChecks bool // failed checks of a host are only notes
 
 	Uninstall, Purge bool
+
+	forcesRemoval bool // see LimitForce
+}
+
+// LimitForce keeps a Force that removes a set from also harming the others. spec is the description before the
+// run's first step, because later ones no longer have the set.
+func (g *Goal) LimitForce(spec *bundle.Spec) {
+	for _, set := range spec.Sets() {
+		if _, stays := g.File.Named(set.Name); g.Force && !stays && !set.Cache {
+			g.forcesRemoval = true
+		}
+	}
+}
+
+// MayHarm reports whether a limit or setting may evict keys or block clients.
+func (g *Goal) MayHarm() bool { return g.Force && !g.forcesRemoval }
+
+// ForceHint returns the suffix for an error that recommends --force.
+func (g *Goal) ForceHint() string {
+	if g.forcesRemoval {
+		return " (a run that removes a set does not apply --force to the others; make the changes separately)"
+	}
+	return ""
 }
 
 // Software is a binary or a Debian package on the operator's machine.
