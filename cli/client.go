@@ -10,6 +10,7 @@ import (
 	"net"
 	"net/url"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -163,7 +164,8 @@ type target struct {
 	network, addr string
 	options       client.Options
 	// locate resolves the current master through the sentinels. It is nil for a fixed address.
-	locate func(context.Context) (string, error)
+	locate  func(context.Context) (string, error)
+	sharded bool // the name was a cluster's, and the server is its first shard
 }
 
 // connectTo reads connectFlags.
@@ -208,6 +210,16 @@ func resolveMaster(c *cli.Context) (t target, err error) {
 		return d.MasterAddr(ctx, name)
 	}
 	t.addr, err = t.locate(c.Context)
+	// These modes follow no redirections, and would pass one shard off as the whole set.
+	oneServer := slices.ContainsFunc([]string{"rdb", "scan", "pipe", "bigkeys", "memkeys", "hotkeys", "keystats"}, c.IsSet)
+	if isUnknownMaster(err) && c.Command.Name == "cli" && !oneServer {
+		d := admin.Open(a)
+		defer d.Close()
+		if names := shardNames(c.Context, d); len(names) > 0 {
+			a.Master, t.sharded = names[0], true
+			t.addr, err = t.locate(c.Context)
+		}
+	}
 	return t, err
 }
 
@@ -216,7 +228,7 @@ func newShell(c *cli.Context, std Streams) (*shell.Session, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &shell.Session{Network: t.network, Addr: t.addr, Locate: t.locate, Options: t.options, DB: c.Int("database"), Cluster: c.Bool("c"), Out: std.Out, Err: std.Err}
+	s := &shell.Session{Network: t.network, Addr: t.addr, Locate: t.locate, Options: t.options, DB: c.Int("database"), Cluster: c.Bool("c") || t.sharded, Out: std.Out, Err: std.Err}
 	for _, version := range []string{"4", "6"} {
 		if t.network == "tcp" && c.Bool(version) {
 			s.Network = "tcp" + version

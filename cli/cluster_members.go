@@ -19,7 +19,7 @@ func clusterStatusCommand(std Streams) *cli.Command {
 	return &cli.Command{
 		Name:         "status",
 		Usage:        "show the health, shards and slots of a cluster",
-		UsageText:    "vedette cluster status [option ...] HOST:PORT ...",
+		UsageText:    "vedette cluster status [option ...] [HOST:PORT ...]",
 		Description:  "One node is enough to discover the rest. Equivalent to vedette status --cluster.",
 		OnUsageError: badUsage,
 		Flags: append(deploymentFlags(),
@@ -27,16 +27,20 @@ func clusterStatusCommand(std Streams) *cli.Command {
 			&cli.BoolFlag{Name: "watch", Aliases: []string{"w"}, DisableDefaultText: true, Usage: "refresh until interrupted"},
 			&cli.DurationFlag{Name: "every", Value: 2 * time.Second, Usage: "with --watch, `TIME` between updates"}),
 		Action: func(c *cli.Context) error {
-			if c.NArg() == 0 || c.Duration("every") <= 0 {
-				return usagef("expected a cluster node as host:port, and a positive --every (see vedette cluster status --help)")
-			}
-			a, err := parseAccess(c, c.Args().Slice()...)
+			nodes := c.Args().Slice()
+			a, err := parseAccess(c, nodes...)
 			if err != nil {
 				return err
 			}
+			if len(nodes) == 0 {
+				nodes = shardMasters(c.Context, a)
+			}
+			if len(nodes) == 0 || c.Duration("every") <= 0 {
+				return usagef("expected a cluster node as host:port, and a positive --every (see vedette cluster status --help)")
+			}
 			d := admin.Open(a)
 			defer d.Close()
-			return clusterStatus(c, std, d, c.Args().Slice())
+			return clusterStatus(c, std, d, nodes)
 		},
 	}
 }

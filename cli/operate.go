@@ -161,7 +161,7 @@ that may have lost writes. Redis Sentinel keeps no history.
 		if c.Int("count") < 1 {
 			return usagef("--count must be positive (see vedette history --help)")
 		}
-		records, stale, err := d.CheckedHistory(c.Context, d.Access().Master, c.Int("count"))
+		records, stale, err := selectedHistory(c.Context, d, c.Int("count"))
 		if stale != "" {
 			fmt.Fprintf(std.Err, "Warning: the history may be out of date: %s.\n", admin.Printable(stale))
 		}

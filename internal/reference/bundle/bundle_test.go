@@ -171,3 +171,13 @@ func FuzzRead(f *testing.F) {
 		}
 	})
 }
+
+func TestReadmeOffersSentinelClientsNoShardedSet(t *testing.T) {
+	for shards := range 2 {
+		s := DefaultSpec()
+		s.Master, s.Layout.Shards = "events", shards
+		if text := s.readme(); bytes.Contains(text, []byte("Master name        events")) != (shards == 0) {
+			t.Errorf("%d shards:\n%s", shards, text)
+		}
+	}
+}

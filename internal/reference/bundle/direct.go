@@ -68,11 +68,13 @@ func (s *Spec) readme() []byte {
 	for _, addr := range s.Addrs(s.Ports.Proxy) {
 		proxies = append(proxies, "rediss://:PASSWORD@"+addr)
 	}
+	name := s.Master
 	if s.Layout.Shards > 0 {
+		name = "(that of an unsharded set below; a sharded set needs a cluster client)"
 		proxies = []string{"(closed, because this set is sharded; see below)"}
 	}
 	return []byte(strings.NewReplacer(
-		"{master}", s.Master, "{port}", fmt.Sprint(ProxyPort), "{socket}", ProxySocket(s.Master), "{bundle}", s.applicationBundleName(),
+		"{master}", s.Master, "{master-name}", name, "{port}", fmt.Sprint(ProxyPort), "{socket}", ProxySocket(s.Master), "{bundle}", s.applicationBundleName(),
 		"{proxies}", strings.Join(proxies, "\n    "), "{sentinels}", strings.Join(s.Addrs(s.Ports.Sentinel), ","), "{store-password}", storePassword,
 	).Replace(readmeTemplate) + s.readmeOfSets())
 }
