@@ -36,7 +36,9 @@ func citeChange(set *topology.Set, f *Finding) {
 			continue // their effects are immediate
 		}
 		if (f.Health > Healthy || f.AffectsClients) && !c.At.After(onset) && onset.Sub(c.At) <= suspectFor && canCause(set, &c, f) {
-			f.Change = &c
+			if f.Change = &c; signals("NOAUTH")(f) && c.Text == "user default changed: off" {
+				f.impact(f.Cause).Cause = "Clients cannot log in since the user default was disabled."
+			}
 			f.cite(fmt.Sprintf("Preceded by: %s (%s).", c.Describe(), human.Time(c.At)))
 			return
 		}

@@ -87,7 +87,7 @@ func (sh shell) defaultCommand(f *Finding) (purpose string, _ command) {
 	case host == "" || f.Health == Healthy && !IsProminent(f) && f.signal == nil || strings.HasPrefix(f.Advice, "Wait"):
 		return "", command{}
 	case f.hasFault(KindDNS, KindUnresolved):
-		return "To look the name up", reads("getent hosts -- " + shellquote.Quote(host))
+		return "To look the name up, here and on the hosts that cannot", reads("getent hosts -- " + shellquote.Quote(host))
 	case p.stopped && unit != "" && !f.hasFault(KindExited):
 		start := startUnit(host, unit)
 		if p.server != nil && slices.ContainsFunc(sh.f.Sentinels, func(s topology.Sentinel) bool { return hostOf(s.Addr) == host && !s.Usable() }) {

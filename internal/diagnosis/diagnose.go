@@ -59,8 +59,8 @@ func (ck *checker) results() []Finding {
 	found = omitRestatements(found)
 	for i := range found {
 		f := &found[i]
-		f.Text = strings.TrimSpace(f.Cause + " " + f.Consequence)
 		citeChange(ck.f, f)
+		f.Text = strings.TrimSpace(f.Cause + " " + f.Consequence)
 	}
 	Sort(found)
 	return found

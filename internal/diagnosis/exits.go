@@ -38,6 +38,8 @@ func (ck *checker) checkExits() {
 		advice := "Fix that cause; under systemd, the process then starts by itself."
 		if f.rootCause = e.Cause == topology.ExitMemory; f.rootCause {
 			advice = memoryAdvice
+		} else if strings.Contains(e.Reason, "check-aof") && r.Addr != ck.f.Master.Addr && ck.f.Master.Available() {
+			advice = "While the master serves, move the AOF directory of this replica aside instead of repairing it. It then syncs again."
 		}
 		if f.Is(KindMasterDown) { // keep the advice about the failover
 			f.fault, f.remedy.text = KindExited, strings.Replace(f.remedy.text, "Start it.", advice, 1)
