@@ -39,6 +39,9 @@ func (d *router) lastProbe() *proxymsg.Probe {
 func (d *router) probeMaster(ctx context.Context, addr string) {
 	var failingSince time.Time
 	d.probed.Store(nil)
+	if serial := d.opts.BundleSerial; serial != nil && serial() > 0 && d.opts.isLocal() {
+		d.login.accepted.Store(true) // a bundle has a password for the data servers
+	}
 	for delay := writeProbeInterval; sleep(ctx, delay, nil); {
 		began := time.Now()
 		reply, err := d.sendProbe(ctx, addr)

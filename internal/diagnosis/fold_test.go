@@ -123,9 +123,6 @@ func TestCommonFaultIsOneCard(t *testing.T) {
 				f.Master.Info.Signals = append(f.Master.Info.Signals, info.Signal{Name: name, Class: info.SignalWarning, Persistent: true, Example: info.Example{Text: name + ": too many open files"}})
 			}
 		}},
-		{"rejects the password of the proxy app1", "vedette-proxy-m", func(f *topology.Set) {
-			f.Proxies = []topology.Proxy{{Addr: "10.0.0.8:6380", Name: "app1:6380", Local: true, Master: f.Master.Addr, Probe: topology.Probe{Detail: "WRONGPASS"}}}
-		}},
 		{"not start after a reboot", "enable vedette-server-m", func(f *topology.Set) { f.Replicas[0].Info.Signals = lastingHint(info.SignalNotEnabled) }},
 		{"Vedette 0.9.0 runs on 10.0.0.3, instead of 0.10.0", "", func(f *topology.Set) {
 			f.Master.Info.Version, f.Replicas[1].Info.Version = "Vedette 0.10.0", "Vedette 0.9.0"

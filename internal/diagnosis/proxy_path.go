@@ -99,9 +99,6 @@ func (ck *checker) checkProbes() {
 	for i := range ck.f.Proxies {
 		switch p := &ck.f.Proxies[i]; {
 		case p.Master != ck.f.Master.Addr, findsClosed(*p):
-		case p.Name != "" && p.OfApplication() && strings.Contains(p.Probe.Detail, "WRONGPASS"): // another proxy's password may be meant for the sentinels only
-			ck.reportProxy(KindProxy, p, "The master rejects the password of the proxy "+p.Label()+".").
-				impact("After a failover, its clients may be disconnected.").advise("Install its current bundle with vedette apply --renew.").Health = Degraded
 		case p.Probe.FailingSeconds >= probeFailsAfter.Seconds(), p.Probe.Result == proxymsg.ResultReadOnly:
 			failing = append(failing, p)
 		case p.Probe.Result == proxymsg.ResultOK || p.Probe.Result == proxymsg.ResultPing:
