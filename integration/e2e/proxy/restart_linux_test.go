@@ -144,6 +144,7 @@ func TestCrashQueuesConnectionsAndStopClosesThem(t *testing.T) {
 	before := harness.Dial(t, x.Process)
 	before.Do("INCR", "n")
 	x.HandOver()
+	before.Do("PING") // until the proxy has taken it from the store, the connection would survive the crash
 	x.Kill()
 	if _, err := before.Read(); !errors.Is(err, io.EOF) {
 		t.Errorf("after a crash, a connection got %v", err)
