@@ -111,6 +111,9 @@ func NotSentinelError(addr string) error {
 
 // UnknownMasterError is the error for a master name that is not among the known ones.
 func UnknownMasterError(name string, known []string) error {
+	if slices.Contains(known, name+"/1") {
+		return fmt.Errorf("%s has shards, and this command works on one master, such as %s/1", name, name)
+	}
 	return fmt.Errorf("the sentinels do not monitor %s", describeUnknownMaster(name, known))
 }
 
