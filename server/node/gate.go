@@ -44,7 +44,7 @@ var errImportTarget = errors.New("slots cannot move while vedette migrate has cl
 // checkMayMoveSlots returns an error if this master must not migrate, import or give up slots. If that is because it
 // may be stale, the text makes a migration retry; see outgoingMigration.retry.
 func (n *Node) checkMayMoveSlots() error {
-	if n.host.HasImportMarker() { // the marker describes the keys of the current slots
+	if guard, ok := n.host.(migrationGuard); ok && guard.HasImportMarker() { // the marker describes the keys of the current slots
 		return errImportTarget
 	}
 	if reason := n.repl.Stale(replication.Slots, n.loop.Now()); reason != replication.NotStale {

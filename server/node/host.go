@@ -35,10 +35,6 @@ type Host interface {
 	Command(name []byte) *command.Command
 	// HearsSentinels reports whether a sentinel has sent a command recently.
 	HearsSentinels() bool
-	// HasImportMarker reports whether vedette migrate has closed the server to writes.
-	HasImportMarker() bool
-	// ReceiptsSurvive reports whether the next master would have the proxies' receipts up to an offset.
-	ReceiptsSurvive(at replication.Offset) bool
 
 	// Delete deletes keys and propagates the deletion. DeleteAll deletes every key.
 	Delete(keys [][]byte)
@@ -59,6 +55,14 @@ type Host interface {
 	// Left redirects blocked clients, ends subscriptions and invalidates WATCH for keys and channels
 	// that are served elsewhere now.
 	Left(elsewhere func(name string) bool)
+}
+
+// migrationGuard is a [Host] that can object to slot migrations.
+type migrationGuard interface {
+	// HasImportMarker reports whether vedette migrate has closed the server to writes.
+	HasImportMarker() bool
+	// ReceiptsSurvive reports whether the next master would have the proxies' receipts up to an offset.
+	ReceiptsSurvive(at replication.Offset) bool
 }
 
 // Client is a client session. [command.Ctx].Session implements it.

@@ -85,10 +85,10 @@ func newFakeHost(t *testing.T, self string, supervised bool) *fakeHost {
 	return h
 }
 
-func (h *fakeHost) Replicate()                { h.actions = append(h.actions, h.n.repl.Take()...) }
-func (h *fakeHost) Tell(command ...[]byte)    { h.stream = append(h.stream, string(command[1])) }
-func (*fakeHost) Paused() bool                { return false }
-func (*fakeHost) HasImportMarker() bool       { return false }
+func (h *fakeHost) Replicate()             { h.actions = append(h.actions, h.n.repl.Take()...) }
+func (h *fakeHost) Tell(command ...[]byte) { h.stream = append(h.stream, string(command[1])) }
+func (*fakeHost) Paused() bool             { return false }
+
 func (*fakeHost) Released()                   {}
 func (*fakeHost) Left(func(string) bool)      {}
 func (*fakeHost) Publish(_, _ []byte, _ bool) {}

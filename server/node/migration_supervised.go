@@ -145,8 +145,8 @@ func (m *outgoingMigration) awaitReceipts(ctx context.Context) error {
 		if !requested {
 			end = n.repl.Stream().Offset()
 		}
-		switch {
-		case n.host.ReceiptsSurvive(end):
+		switch guard, ok := n.host.(migrationGuard); {
+		case !ok || guard.ReceiptsSurvive(end):
 			return nil
 		case m.pauseTimer != nil && n.migration.pauseExpired:
 			return errSourceReplica
