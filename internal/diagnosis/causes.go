@@ -61,13 +61,13 @@ func explanations() []rule {
 	disk := faults(KindDiskHung, KindDiskError, KindSentinelDisk, KindDiskSoon, KindFileLost, KindDiskSlow, KindSentinelDiskSlow)
 	names, certificates := faults(KindDNS, KindUnresolved), faults(KindCertificate, KindSentinelCertificate, KindCertificateSoon)
 	link := faults(KindNetwork, KindPartialPartition, KindMasterUnseen, KindUnresponsive, KindSentinelUnresponsive, KindNoConnections)
-	replication := faults(KindLinkDown, KindSyncing, KindLoading, KindIneligible, KindNoAcks, KindLag, KindSlowReplica, KindNoSpareInSync,
-		KindGuardWaiting, KindWrongRole, KindFlapping, KindPartialPartition, KindToolCannotReach)
+	replication := except(faults(KindLinkDown, KindSyncing, KindLoading, KindIneligible, KindNoAcks, KindLag, KindSlowReplica, KindNoSpareInSync,
+		KindGuardWaiting, KindWrongRole, KindFlapping, KindPartialPartition, KindToolCannotReach), isExcludedBySetting)
 	redundancy := faults(KindOneCopy, KindNoSpareInSync, KindWritesBlocked, KindFewReplicas, KindNoReplica, KindFailover, KindRepeatedFailovers,
 		KindFailedAttempts, KindLinkBreaks)
 	service := faults(KindProxy, KindProxyLink, KindProxyPort, KindWritesFail, KindClientsAffected, KindSlowConnections, KindToolCannotReach)
 	return []rule{
-		{faults(KindSiteDown), sameSet, faults(KindHostDown, KindUnresponsive, KindSentinelUnresponsive, KindNoMajority, KindWritesBlocked)},
+		{faults(KindSiteDown), sameSet, faults(KindHostDown, KindUnresponsive, KindSentinelUnresponsive, KindNoMajority, KindWritesBlocked, KindIneligible)},
 		{faults(KindProxyMissing, KindProxyGone), sameHost, faults(KindProxyGone, KindClientsAffected)},
 		{faults(KindHostDown), sameHost, anything},
 		{names, anywhere, either(service, mention("resolve", "lookup ", "DNS"))},
@@ -133,6 +133,13 @@ func except(match, exception func(*Finding) bool) func(*Finding) bool {
 func isOfStandby(f *Finding) bool {
 	s := f.process.server
 	return s != nil && s.Async && !s.HadAll
+}
+
+// isExcludedBySetting reports whether f is about a replica whose promotion a setting forbids. No fault explains that,
+// and its remedy can end an outage.
+func isExcludedBySetting(f *Finding) bool {
+	s := f.process.server
+	return f.hasFault(KindIneligible) && s != nil && (s.Unfit == topology.UnfitZone || s.Unfit == "priority 0")
 }
 
 // isOfServer reports whether f is about a data server that does not do its work, or does it slowly.

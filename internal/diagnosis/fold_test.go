@@ -223,6 +223,18 @@ func TestLostSiteIsNamedFirstWithEveryRemedy(t *testing.T) {
 	}
 }
 
+func TestOutageKeepsTheRemedyOfAnExcludedReplica(t *testing.T) {
+	for unfit, remedy := range map[string]string{topology.UnfitZone: "--zone", "priority 0": "replica-priority"} {
+		f := applied()
+		markDown(&f.Master, "refused")
+		f.Next, f.Votes, f.Replicas[0].Unfit, f.Replicas[1].Unfit = "", 3, unfit, unfit
+		cards := Fold(Diagnose(f))
+		if len(cards) != 2 || !strings.Contains(cards[1].Remedy, remedy) {
+			t.Errorf("%s: %d cards, of which the last advises %q", unfit, len(cards), cards[len(cards)-1].Remedy)
+		}
+	}
+}
+
 func TestSmallActiveSiteIsFixedInTheFile(t *testing.T) {
 	f := applied()
 	f.Zones.Distant, f.Copies.State, f.Copies.Have = "west", "degraded", 2
