@@ -212,7 +212,7 @@ func resolveMaster(c *cli.Context) (t target, err error) {
 	t.addr, err = t.locate(c.Context)
 	// These modes follow no redirections, and would pass one shard off as the whole set.
 	oneServer := slices.ContainsFunc([]string{"rdb", "scan", "pipe", "bigkeys", "memkeys", "hotkeys", "keystats"}, c.IsSet)
-	if isUnknownMaster(err) && c.Command.Name == "cli" && !oneServer {
+	if namesShardedSet(err) && c.Command.Name == "cli" && !oneServer {
 		d := admin.Open(a)
 		defer d.Close()
 		if names := shardNames(c.Context, d); len(names) > 0 {

@@ -3,11 +3,13 @@ package cli
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/vedette-ha/vedette/internal/admin"
+	"github.com/vedette-ha/vedette/internal/diagnosis"
 )
 
 // shardNames returns the shards of the selected cluster or, if no name is selected, of the only one. It returns nil
@@ -47,14 +49,13 @@ func shardMasters(ctx context.Context, a admin.Access) (addrs []string) {
 	return addrs
 }
 
-// isUnknownMaster reports whether err rejects a name, which may then be that of a cluster.
-func isUnknownMaster(err error) bool {
-	return err != nil && strings.Contains(err.Error(), "do not monitor a master named")
+func namesShardedSet(err error) bool {
+	return errors.As(err, new(diagnosis.ShardedSetError))
 }
 
 // selectedHistory returns the newest records of the selected master, or of a cluster's current shards.
 func selectedHistory(ctx context.Context, d *admin.Deployment, count int) (list []admin.Failover, stale string, err error) {
-	if list, stale, err = d.CheckedHistory(ctx, d.Access().Master, count); !isUnknownMaster(err) {
+	if list, stale, err = d.CheckedHistory(ctx, d.Access().Master, count); !namesShardedSet(err) {
 		return list, stale, err
 	}
 	list = []admin.Failover{}

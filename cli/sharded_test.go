@@ -47,7 +47,7 @@ func TestToolsAcceptAShardedSet(t *testing.T) {
 		return "-ERR No such master with that name\r\n"
 	})
 	for tool, want := range map[string]string{
-		"history @ --count 1 --json": `"id": 2`, "cli @ get k": "value", "cli @ --scan": "e/1, e/2", "cluster status @": ln.Addr().String(),
+		"history @ --count 1 --json": `"id": 2`, "cli @ get k": "value", "cli @ --scan": "works on one master, such as e/1", "cluster status @": ln.Addr().String(),
 	} {
 		_, out, errs := run(t, strings.Fields("vedette "+strings.Replace(tool, "@", "--master e --sentinel "+ln.Addr().String(), 1))...)
 		if !strings.Contains(out+errs, want) {

@@ -109,10 +109,17 @@ func NotSentinelError(addr string) error {
 	return fmt.Errorf("%s is a data server, not a sentinel; pass a sentinel's address with --sentinel (default port 26379)", addr)
 }
 
+// ShardedSetError rejects the name of a sharded set where that of one master is needed.
+type ShardedSetError struct{ Name string }
+
+func (e ShardedSetError) Error() string {
+	return fmt.Sprintf("%s has shards, and this command works on one master, such as %s/1", e.Name, e.Name)
+}
+
 // UnknownMasterError is the error for a master name that is not among the known ones.
 func UnknownMasterError(name string, known []string) error {
 	if slices.Contains(known, name+"/1") {
-		return fmt.Errorf("%s has shards, and this command works on one master, such as %s/1", name, name)
+		return ShardedSetError{name}
 	}
 	return fmt.Errorf("the sentinels do not monitor %s", describeUnknownMaster(name, known))
 }
