@@ -155,7 +155,9 @@ func (r *Record) Complete(step Step) {
 	switch step.Action {
 	case Form, Reshard, Drop:
 		for _, i := range step.Instances {
-			r.Begun = slices.DeleteFunc(slices.Clone(r.Begun), func(key string) bool { return key == begunKey(step.Action, i) || key == begunKey(Form, i) })
+			r.Begun = slices.DeleteFunc(slices.Clone(r.Begun), func(key string) bool {
+				return key == begunKey(Form, i) || step.Action != Form && key == begunKey(Reshard, i)
+			})
 		}
 	case Spread:
 		r.Uneven = false

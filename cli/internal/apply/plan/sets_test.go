@@ -174,3 +174,13 @@ func TestClusterUsersAreNoted(t *testing.T) {
 		}
 	}
 }
+
+func TestRemovingASetEndsItsResharding(t *testing.T) {
+	w := &world{t: t}
+	w.install(layout, nil)
+	w.record.Begin(Step{Action: Reshard, Instances: w.instancesOf("events")}, w.spec.Serial)
+	g := w.goal(strings.Replace(layout, "events:", "#", 1))
+	g.Force = true
+	w.run(g, nil)
+	w.checkReached(g)
+}
