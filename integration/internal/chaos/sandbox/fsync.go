@@ -92,7 +92,9 @@ func (h *Host) serveFsyncs() {
 			if ioctl(fd, unix.SECCOMP_IOCTL_NOTIF_RECV, unsafe.Pointer(&n)) != 0 {
 				continue // the caller was interrupted or killed
 			}
-			time.AfterFunc(time.Duration(h.fsyncDelay.Load()), func() {
+			due := time.Now().Add(time.Duration(h.fsyncDelay.Load()))
+			time.AfterFunc(time.Until(due)-timerResolution, func() {
+				sleepUntil(due)
 				h.fsyncHang.RLock()
 				defer h.fsyncHang.RUnlock()
 				_ = listener.Control(func(fd uintptr) {
