@@ -48,7 +48,7 @@ func (b *bench) startCache(ctx context.Context, side string) (endpoint, error) {
 	if err != nil {
 		return endpoint{}, err
 	}
-	return endpoint{&process{set.Proxy}, set.Password(), set.Close}, nil
+	return endpointOf(set), nil
 }
 
 func reportCache(t *table, j *journal, _ []benchCase) {

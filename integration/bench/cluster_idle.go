@@ -22,73 +22,39 @@ func idleClusterSuite() suite {
 
 // runIdleCluster measures both clusters over the same intervals.
 func runIdleCluster(ctx context.Context, b *bench) error {
-	clusters := map[string]*loopback.Cluster{}
+	counters := map[string]func() (metrics, error){}
 	for _, side := range sides(0) {
 		c, err := b.startCluster(ctx, side, idleNodes, idleNodes/2, idleTimeout)
 		if err != nil {
 			return err
 		}
 		defer c.Close()
-		clusters[side] = c
+		counters[side] = func() (metrics, error) { return clusterUsage(ctx, c) }
 	}
-	interval := 2 * idleTimeout
-	if b.quick {
-		interval = time.Second
-	}
-	if err := sleep(ctx, interval); err != nil { // let the gossip settle
-		return err
-	}
-	for pair := range b.pairs {
-		if b.journal.has(idleCase, vedetteSide, pair) && b.journal.has(idleCase, redisSide, pair) {
-			continue
-		}
-		before, err := clusterUsage(ctx, clusters)
-		if err == nil {
-			err = sleep(ctx, interval)
-		}
-		if err != nil {
-			return err
-		}
-		after, err := clusterUsage(ctx, clusters)
-		if err != nil {
-			return err
-		}
-		for side, f := range after {
-			for name := range f {
-				f[name] = (f[name] - before[side][name]) / idleNodes / interval.Seconds()
-			}
-			if err := b.journal.add(idleCase, side, pair, f); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
+	return b.recordRates(ctx, idleCase, b.scaled(2*idleTimeout), counters)
 }
 
-// clusterUsage returns each cluster's cumulative CPU time and number of cluster bus packets sent.
-func clusterUsage(ctx context.Context, clusters map[string]*loopback.Cluster) (map[string]metrics, error) {
-	usage := map[string]metrics{}
-	for side, c := range clusters {
-		usage[side] = metrics{}
-		for _, n := range c.Nodes {
-			p := &process{n}
-			cpu, err := p.cpu()
-			if err != nil {
-				return nil, err
-			}
-			client := p.client()
-			text, err := client.ClusterInfo(ctx).Result()
-			client.Close()
-			if err != nil {
-				return nil, err
-			}
-			packets, err := strconv.ParseFloat(info.Map(text)["cluster_stats_messages_sent"], 64)
-			if err != nil {
-				return nil, err
-			}
-			usage[side]["cpu_ms"] += cpu.Seconds() * 1000
-			usage[side]["packets"] += packets
+// clusterUsage returns the cumulative CPU time and number of cluster bus packets sent, per node.
+func clusterUsage(ctx context.Context, c *loopback.Cluster) (metrics, error) {
+	usage := metrics{}
+	for _, n := range c.Nodes {
+		p := &process{n}
+		cpu, err := p.cpu()
+		if err != nil {
+			return nil, err
 		}
+		client := p.client()
+		text, err := client.ClusterInfo(ctx).Result()
+		client.Close()
+		if err != nil {
+			return nil, err
+		}
+		packets, err := strconv.ParseFloat(info.Map(text)["cluster_stats_messages_sent"], 64)
+		if err != nil {
+			return nil, err
+		}
+		usage["cpu_ms"] += milliseconds(cpu) / idleNodes
+		usage["packets"] += packets / idleNodes
 	}
 	return usage, nil
 }

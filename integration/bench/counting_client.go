@@ -2,16 +2,19 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"io"
 	"math/rand/v2"
 	"net"
+	"net/netip"
 	"slices"
 	"strings"
 	"syscall"
 	"time"
 
+	"github.com/vedette-ha/vedette/internal/platform/child"
 	"github.com/vedette-ha/vedette/internal/testsupport/growth"
 )
 
@@ -21,6 +24,7 @@ import (
 type requestPool struct {
 	requests [][]byte // sent round-robin; each is a full pipeline
 	lines    []int    // reply lines per request, repeating like the requests
+	host     string   // an IPv4 address; the default is loopback
 	password string   // for AUTH, if not empty
 }
 
@@ -134,7 +138,7 @@ func (p *process) runPool(ctx context.Context, r requestPool, l typeLoad) (metri
 		}
 	}()
 	for range l.conns {
-		fd, err := connect(p.Port)
+		fd, err := connect(cmp.Or(r.host, child.Host), p.Port)
 		if err != nil {
 			return nil, err
 		}
@@ -177,8 +181,7 @@ func (r requestPool) exchange(ctx context.Context, epoll int, all map[int32]*pen
 	send := func(w *pendingConn) error {
 		left--
 		w.left, w.since = r.lines[left%len(r.requests)%len(r.lines)], time.Now()
-		_, err := syscall.Write(w.fd, r.requests[left%len(r.requests)])
-		return err
+		return writeAll(w.fd, r.requests[left%len(r.requests)])
 	}
 	for _, w := range all {
 		if left > 0 {
@@ -222,6 +225,18 @@ func (r requestPool) exchange(ctx context.Context, epoll int, all map[int32]*pen
 	return elapsed, nil
 }
 
+// writeAll writes to a blocking socket, where a signal can cause a short write.
+func writeAll(fd int, p []byte) error {
+	for len(p) > 0 {
+		n, err := syscall.Write(fd, p)
+		if err != nil {
+			return err
+		}
+		p = p[n:]
+	}
+	return nil
+}
+
 // authenticate sends AUTH on a blocking socket, unless password is empty.
 func authenticate(fd int, password string) error {
 	if password == "" {
@@ -238,14 +253,14 @@ func authenticate(fd int, password string) error {
 	return err
 }
 
-// connect returns a blocking socket, connected to a server on loopback.
-func connect(port int) (int, error) {
+// connect returns a blocking socket, connected to an IPv4 address.
+func connect(host string, port int) (int, error) {
 	fd, err := syscall.Socket(syscall.AF_INET, syscall.SOCK_STREAM, 0)
 	if err != nil {
 		return -1, err
 	}
 	_ = syscall.SetsockoptInt(fd, syscall.IPPROTO_TCP, syscall.TCP_NODELAY, 1)
-	if err := syscall.Connect(fd, &syscall.SockaddrInet4{Port: port, Addr: [4]byte{127, 0, 0, 1}}); err != nil {
+	if err := syscall.Connect(fd, &syscall.SockaddrInet4{Port: port, Addr: netip.MustParseAddr(host).As4()}); err != nil {
 		syscall.Close(fd)
 		return -1, err
 	}

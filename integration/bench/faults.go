@@ -42,6 +42,7 @@ type siteFault struct {
 	victim      int  // the host that the fault hits, or applicationHost if the Raft leader's place is irrelevant
 	replaces    bool // the run lasts until there is a new master
 	disk        bool // Redis needs an AOF to notice it
+	idle        int  // TLS connections to the data hosts' proxy ports
 	inject      func(ctx context.Context, s *site, victim int) error
 }
 
@@ -50,6 +51,7 @@ const slowReplicaCase, proxyCase = "slow-replica", "proxy-exit"
 func siteFaults() []siteFault {
 	return []siteFault{
 		{name: "planned", title: "Planned failover", replaces: true, inject: requestFailover},
+		{name: "planned-idle", title: "The same, with 2000 idle TLS connections to the hosts' proxy ports", replaces: true, idle: 2000, inject: requestFailover},
 		{name: "kill", title: "Master killed", replaces: true, inject: killServer},
 		{name: "kill-both", title: "Master and its sentinel killed", replaces: true, inject: killProcesses},
 		{name: "freeze", title: "Master's host frozen", replaces: true, inject: freezeProcesses},
@@ -184,16 +186,12 @@ func runFaults(ctx context.Context, b *bench) error {
 		for _, f := range siteFaults() {
 			for _, name := range f.caseNames() {
 				for _, side := range sides(pair) {
-					skipsRedis := b.faults.noRedis || name != f.name || name == proxyCase // Redis has no standing leader, and no proxy
-					if !b.includes(name) || b.journal.has(name, side, pair) || side == redisSide && skipsRedis {
+					skipsRedis := b.faults.noRedis || name != f.name || name == proxyCase || f.idle > 0 // Redis has no standing leader, and no proxy
+					if side == redisSide && skipsRedis {
 						continue
 					}
-					m, err := f.measure(ctx, b, side, name)
-					if err == nil {
-						err = b.journal.add(name, side, pair, m)
-					}
-					if err != nil {
-						return fmt.Errorf("%s with %s: %w", name, side, err)
+					if err := b.record(name, side, pair, func() (metrics, error) { return f.measure(ctx, b, side, name) }); err != nil {
+						return err
 					}
 				}
 			}
@@ -213,6 +211,11 @@ func (f siteFault) measure(ctx context.Context, b *bench, side, name string) (me
 		return nil, err
 	}
 	defer s.close()
+	idle := make(idleConns, f.idle)
+	defer idle.close()
+	if err := idle.connect(ctx, s.dialHostProxy); err != nil {
+		return nil, err
+	}
 	writing, abort := context.WithCancel(ctx)
 	a := startApplication(writing, "writer", s.applicationClient, retryAfter)
 	defer a.stop()
@@ -237,7 +240,9 @@ func (f siteFault) measure(ctx context.Context, b *bench, side, name string) (me
 		m["gave_up"] = 1 // a blocked master would not reply to the reads of verify
 		return m, ctx.Err()
 	}
-	return m, cmp.Or(err, s.verify(ctx, a, m))
+	err = cmp.Or(err, s.verify(ctx, a, m))
+	m["errors"] += float64(idle.countAnomalies(ctx))
+	return m, err
 }
 
 // prepare warms the site up and places the Raft leader. The sentinels may move the leadership off the

@@ -4,8 +4,8 @@
 //
 //	go run ./integration/bench [flags] [SUITE ...]
 //
-// The suites are faults, soak, reference, serving, cores, types, scripts, memory, typememory, stalls, large, snapshot, fullsync, import, aof,
-// backup, failover, noloss, standby, reads, proxy, cache, cluster, shards, idlecluster, moves, sentinels, tls, modules, search and vectors.
+// The suites are faults, recovery, soak, reference, sweep, cloud, idle, serving, cores, types, scripts, memory, typememory, stalls, large, snapshot, fullsync, import, aof,
+// backup, failover, noloss, standby, reads, proxy, cache, cluster, shards, idlecluster, proxyshards, moves, sentinels, tls, modules, search and vectors.
 // By default all of them run. Each result is appended to a per-suite file in the -out directory, so the
 // next invocation resumes where the last one stopped; -fresh starts over. `bench report` prints tables
 // of the stored results, and -write inserts them between the markers of a Markdown page.
@@ -71,7 +71,7 @@ type benchCase struct {
 
 // suites returns all suites in run order.
 func suites() []suite {
-	return []suite{faultsSuite(), recoverySuite(), soakSuite(), referenceSuite(), servingSuite(), coresSuite(), typesSuite(), scriptsSuite(), memorySuite(), typeMemorySuite(), stallsSuite(), largeSuite(), snapshotSuite(), fullSyncSuite(), importSuite(), aofSuite(),
+	return []suite{faultsSuite(), recoverySuite(), soakSuite(), referenceSuite(), sweepSuite(), cloudSuite(), idleSuite(), servingSuite(), coresSuite(), typesSuite(), scriptsSuite(), memorySuite(), typeMemorySuite(), stallsSuite(), largeSuite(), snapshotSuite(), fullSyncSuite(), importSuite(), aofSuite(),
 		backupSuite(), failoverSuite(), noLossSuite(), standbySuite(), readsSuite(), proxySuite(), cacheSuite(), clusterSuite(), shardsSuite(), idleClusterSuite(), proxyShardsSuite(), migrationSuite(), sentinelsSuite(), tlsSuite(), modulesSuite(), searchSuite(), vectorsSuite()}
 }
 
@@ -206,6 +206,26 @@ func (b *bench) pendingCases(pair int, side string) []benchCase {
 		}
 	}
 	return todo
+}
+
+// record stores the result of a run, unless -only excludes its case or the journal already has it.
+func (b *bench) record(name, side string, pair int, measure func() (metrics, error)) error {
+	if !b.includes(name) || b.journal.has(name, side, pair) {
+		return nil
+	}
+	m, err := measure()
+	if err != nil {
+		return fmt.Errorf("%s with %s: %w", name, side, err)
+	}
+	return b.journal.add(name, side, pair, m)
+}
+
+// scaled shortens the duration of a measurement for -quick.
+func (o *options) scaled(d time.Duration) time.Duration {
+	if o.quick {
+		return d / 10
+	}
+	return d
 }
 
 // report prints the tables of the chosen suites and, with -write, updates the Markdown page.

@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"fmt"
 	"math/rand/v2"
 	"slices"
 
@@ -23,27 +22,13 @@ func durableLoads() []durableLoad {
 	}
 }
 
-// endpoint is where the clients of a deployment connect.
-type endpoint struct {
-	*process
-	password string
-	stop     func()
-}
-
-func (e endpoint) authArgs() []string {
-	if e.password == "" {
-		return nil
-	}
-	return []string{"-a", e.password}
-}
-
 func runSets(ctx context.Context, e endpoint, requests int) (metrics, error) {
-	return load{"set", 100, 50, 1, servingKeys}.run(ctx, e.process, requests, e.authArgs()...)
+	return load{"set", 100, 50, 1, servingKeys}.run(ctx, e.process, requests, e.args()...)
 }
 
 // runMix sends nine GETs to one SET, on random keys that all exist.
 func runMix(ctx context.Context, e endpoint, requests int) (metrics, error) {
-	r, rng, values := requestPool{password: e.password}, rand.New(rand.NewPCG(1, 1)), newValues(100, 1)
+	r, rng, values := e.pool(), rand.New(rand.NewPCG(1, 1)), newValues(100, 1)
 	for range requests {
 		request, lines := appendGet(nil, rng.IntN(servingKeys)), 2
 		if rng.IntN(10) == 0 {
@@ -54,21 +39,10 @@ func runMix(ctx context.Context, e endpoint, requests int) (metrics, error) {
 	return e.runPool(ctx, r, typeLoad{conns: 50, pipeline: 1, requests: requests})
 }
 
-// fill writes every key of the loads.
-func (e endpoint) fill(ctx context.Context) error {
-	const depth = 500
-	r, values := requestPool{password: e.password, lines: []int{depth}, requests: make([][]byte, servingKeys/depth)}, newValues(100, 1)
-	for key := range servingKeys {
-		r.requests[key/depth] = appendSet(r.requests[key/depth], key, values.next())
-	}
-	_, err := e.runPool(ctx, r, typeLoad{conns: 4, pipeline: depth, requests: servingKeys})
-	return err
-}
-
 // startReference starts a variation of the reference deployment, whose local proxy gets -proxy-args and args.
 func (b *bench) startReference(ctx context.Context, c loopback.Config, args ...string) (*loopback.Set, error) {
 	set, err := loopback.Start(ctx, c)
-	if args = append(args, b.proxyArgs...); err != nil || len(args) == 0 {
+	if args = append(args, b.proxyArgs...); err != nil || len(args) == 0 || set.Proxy == nil {
 		return set, err
 	}
 	if err = set.Proxy.Signal(sigTerm); err == nil { // it deregisters, or a planned failover would wait for it
@@ -95,11 +69,11 @@ func (b *bench) startDurable(ctx context.Context, side string) (endpoint, error)
 		if err != nil {
 			return endpoint{}, err
 		}
-		return endpoint{&process{set.Proxy}, set.Password(), set.Close}, nil
+		return endpointOf(set), nil
 	}
 	c := b.plainConfig(redisSide)
 	if side == haproxySide {
-		c.ServerLines = append(c.ServerLines, "appendonly yes", "appendfsync always")
+		c = b.referenceConfig(redisSide)
 	}
 	set, err := loopback.Start(ctx, c)
 	if err != nil {
@@ -107,14 +81,14 @@ func (b *bench) startDurable(ctx context.Context, side string) (endpoint, error)
 	}
 	master := &process{set.Servers[0]}
 	if side == redisSide {
-		return endpoint{master, "", set.Close}, nil
+		return endpointOf(set), nil
 	}
 	proxy, err := b.startProxy(ctx, side, &deployment{nodes: []*process{master}})
 	if err != nil {
 		set.Close()
 		return endpoint{}, err
 	}
-	return endpoint{proxy, "", func() { proxy.Kill(); set.Close() }}, nil
+	return endpoint{process: proxy, stop: func() { proxy.Kill(); set.Close() }}, nil
 }
 
 // runDurableLoads measures throughput. Two deployments idle while the third is measured.
@@ -134,7 +108,7 @@ func (b *bench) compareEndpoints(ctx context.Context, loads []durableLoad, order
 			return err
 		}
 		defer e.stop()
-		if err := e.fill(ctx); err != nil {
+		if err := e.fill(ctx, dataset{servingKeys, 100}); err != nil {
 			return err
 		}
 		endpoints[side] = e
@@ -146,15 +120,8 @@ func (b *bench) compareEndpoints(ctx context.Context, loads []durableLoad, order
 	for pair := range b.pairs {
 		for _, l := range loads {
 			for _, side := range rotated(order, pair) {
-				if b.journal.has(l.name, side, pair) {
-					continue
-				}
-				m, err := l.run(ctx, endpoints[side], requests)
-				if err == nil {
-					err = b.journal.add(l.name, side, pair, m)
-				}
-				if err != nil {
-					return fmt.Errorf("%s with %s: %w", l.name, side, err)
+				if err := b.record(l.name, side, pair, func() (metrics, error) { return l.run(ctx, endpoints[side], requests) }); err != nil {
+					return err
 				}
 			}
 		}

@@ -146,21 +146,30 @@ func awaitResumed(ctx context.Context, set *loopback.Set, operator *admin.Deploy
 // idleConns are connections to a proxy, each of which has incremented its own key once.
 type idleConns []*client.Conn
 
+// idleBufferBytes keeps thousands of connections small.
+const idleBufferBytes = 256
+
+func (conns idleConns) connect(ctx context.Context, dial func(context.Context, int) (*client.Conn, error)) error {
+	return cmp.Or(conns.each(func(i int) (err error) {
+		if conns[i], err = dial(ctx, i); err == nil {
+			_, err = conns[i].Do(ctx, "INCR", i)
+		}
+		return err
+	})...)
+}
+
 // open connects them, and adds the proxy's memory use for each to m.
 func (conns idleConns) open(ctx context.Context, set *loopback.Set, m metrics) error {
 	proxy := &process{set.Proxy}
 	before, err1 := proxy.rss()
-	errs := conns.each(func(i int) (err error) {
-		if conns[i], err = client.Dial(ctx, "tcp", proxy.Addr(), client.Options{Password: set.Password(), BufferBytes: 256}); err == nil {
-			_, err = conns[i].Do(ctx, "INCR", i)
-		}
-		return err
+	err := conns.connect(ctx, func(ctx context.Context, _ int) (*client.Conn, error) {
+		return client.Dial(ctx, "tcp", proxy.Addr(), client.Options{Password: set.Password(), BufferBytes: idleBufferBytes})
 	})
 	after, err2 := proxy.rss()
 	if len(conns) > 0 {
 		m["kb"] = (after - before) / float64(len(conns)) / 1e3
 	}
-	return cmp.Or(append(errs, err1, err2)...)
+	return cmp.Or(err, err1, err2)
 }
 
 // countAnomalies returns how many connections are closed, or have lost or duplicated their write.

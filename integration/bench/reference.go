@@ -1,37 +1,46 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"strconv"
+	"time"
 
+	"github.com/vedette-ha/vedette/internal/admin"
+	"github.com/vedette-ha/vedette/internal/info"
 	"github.com/vedette-ha/vedette/internal/reference"
 	"github.com/vedette-ha/vedette/internal/reference/loopback"
 )
 
-// withoutTLS is the reference deployment without TLS. In this suite [vedetteSide] is the unmodified
-// one, and [redisSide] replicates asynchronously.
+// withoutTLS is the reference deployment without TLS. [vedetteSide] is the unmodified one.
 const withoutTLS = "no-tls"
 
-func referenceLoads() []load {
-	return []load{{"set", 100, 50, 1, servingKeys}, {"get", 100, 50, 1, servingKeys}}
+const durableSidesNote = "Vedette is the unmodified reference deployment, reached through a local proxy. " +
+	"Redis has `appendfsync always`, two asynchronous replicas and three Redis Sentinels, but no TLS, password or proxy."
+
+func referenceShapes() []shape {
+	return []shape{
+		{opSet, 100, 50, 1}, {opGet, 100, 50, 1}, {opSet, 100, 1, 1}, {opGet, 100, 1, 1},
+		{opSet, 100, 1, 100}, {opSet, 1000, 1, 100}, {opSet, 500, 1, 1000},
+		{opSet, 20_000, 10, 1}, {opGet, 20_000, 10, 1}, {opSet, 500_000, 4, 1},
+	}
 }
 
 func referenceSuite() suite {
 	return suite{
-		name: "reference", title: "Reference deployment", run: runReference, report: reportReference,
-		cases: func(*options) (cases []benchCase) {
-			for _, l := range referenceLoads() {
-				cases = append(cases, benchCase{l.name(), l.title()})
-			}
-			return cases
-		},
+		name: "reference", title: "Reference deployment", report: reportReference,
+		run:   func(ctx context.Context, b *bench) error { return b.compareShapes(ctx, referenceShapes(), shapeTime) },
+		cases: func(*options) []benchCase { return shapeCases(referenceShapes()) },
 	}
 }
 
 // referenceConfig returns the deployment of one side.
 func (b *bench) referenceConfig(side string) loopback.Config {
 	if side == redisSide {
-		return b.plainConfig(side)
+		c := b.plainConfig(side)
+		c.ServerLines = append(c.ServerLines, "appendonly yes", "appendfsync always")
+		return c
 	}
 	c := loopback.Config{Dir: b.dir, Ports: b.ports, Binary: b.vedette, Name: masterName}
 	if side == withoutTLS {
@@ -40,33 +49,26 @@ func (b *bench) referenceConfig(side string) loopback.Config {
 	return c
 }
 
-// runReference measures throughput. Two deployments idle while the third is measured.
-func runReference(ctx context.Context, b *bench) error {
-	order, sets := []string{vedetteSide, redisSide, withoutTLS}, map[string]*loopback.Set{}
+// compareShapes runs each shape for about d. One deployment idles while the other is measured.
+func (b *bench) compareShapes(ctx context.Context, shapes []shape, d time.Duration) error {
+	sets := map[string]*loopback.Set{}
+	for _, side := range sides(0) {
+		set, err := b.startReference(ctx, b.referenceConfig(side))
+		if err != nil {
+			return err
+		}
+		defer set.Close()
+		sets[side] = set
+	}
 	for pair := range b.pairs {
-		for _, l := range referenceLoads() {
-			for i := range order {
-				side := order[(pair+i)%len(order)]
-				if !b.includes(l.name()) || b.journal.has(l.name(), side, pair) {
-					continue
-				}
-				if sets[side] == nil {
-					set, err := loopback.Start(ctx, b.referenceConfig(side))
-					if err != nil {
-						return err
-					}
-					defer set.Close()
-					sets[side] = set
-					if _, err := (load{"set", l.bytes, 50, 16, l.keys}).runOn(ctx, set, 5*l.requests(b.quick)/2); err != nil {
-						return err
-					}
-				}
-				m, err := l.runOn(ctx, sets[side], l.requests(b.quick)/2)
-				if err == nil {
-					err = b.journal.add(l.name(), side, pair, m)
-				}
+		for _, s := range shapes {
+			for _, side := range sides(pair) {
+				err := b.record(s.name(), side, pair, func() (metrics, error) {
+					m, err := s.measure(ctx, endpointOf(sets[side]), b.scaled(d))
+					return m, cmp.Or(err, awaitQuiet(ctx, sets[side]))
+				})
 				if err != nil {
-					return fmt.Errorf("%s with %s: %w", l.name(), side, err)
+					return err
 				}
 			}
 		}
@@ -74,24 +76,34 @@ func runReference(ctx context.Context, b *bench) error {
 	return nil
 }
 
-// runOn sends n requests as an application does: through the local proxy if there is one.
-func (l load) runOn(ctx context.Context, set *loopback.Set, n int) (metrics, error) {
-	if set.Proxy == nil {
-		return l.run(ctx, &process{set.Servers[0]}, n)
+// awaitQuiet waits until the replicas have caught up and no server rewrites its AOF, so that a run's
+// background work does not slow the next one.
+func awaitQuiet(ctx context.Context, set *loopback.Set) error {
+	operator, written := admin.Open(set.Admin), 0
+	defer operator.Close()
+	for _, p := range set.Servers {
+		err := p.Until(ctx, siteTimeout, func() error {
+			v, err := operator.Data(ctx, p.Addr(), "INFO", "persistence", "replication")
+			offset, _ := strconv.Atoi(info.Map(v.Text())["master_repl_offset"])
+			if written = cmp.Or(written, offset); offset < written || savingPattern.MatchString(v.Text()) {
+				return cmp.Or(err, fmt.Errorf("%s is lagging or saving", p.Addr()))
+			}
+			return err
+		})
+		if err != nil {
+			return err
+		}
 	}
-	return l.run(ctx, &process{set.Proxy}, n, "-a", set.Password())
+	return nil
 }
 
-func reportReference(t *table, j *journal, _ []benchCase) {
-	t.head = []string{"measurement", "Vedette", "Redis", "ratio"}
-	for _, l := range referenceLoads() {
-		if j.pairs(l.name()) == 0 {
-			continue
+func reportReference(t *table, j *journal, cases []benchCase) {
+	t.head = []string{"requests/s", "Vedette", "Redis", "ratio"}
+	for _, c := range cases {
+		if j.pairs(c.name) > 0 {
+			t.compare(j, c.name, "rps", c.title, 0)
 		}
-		t.compare(j, l.name(), "rps", l.title()+": requests/s", 0)
-		t.row("The same without TLS", formatMedian(j.values(l.name(), withoutTLS, "rps"), 0), formatMedian(j.values(l.name(), redisSide, "rps"), 0),
-			formatQuartiles(j.ratiosBetween(l.name(), withoutTLS, redisSide, "rps"), 2))
 	}
-	t.note("Vedette is the unmodified reference deployment, reached through a local proxy. Redis has two asynchronous replicas and three Redis Sentinels, " +
-		"but no TLS, persistence or proxy. All processes and the clients share one host.")
+	t.note(durableSidesNote+" All processes and redis-benchmark share one host, and one deployment idles while the other is measured. "+
+		"Requests go to random keys: at most %d, or %d MB.", maxShapeKeys, maxShapeBytes/1_000_000)
 }

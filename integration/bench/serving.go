@@ -155,9 +155,9 @@ func (p *process) benchmark(ctx context.Context, n int, args ...string) (metrics
 		return nil, err
 	}
 	cmd := exec.CommandContext(ctx, "redis-benchmark", args...)
-	out, err := cmd.Output()
+	out, err := cmd.CombinedOutput()
 	if err != nil {
-		return nil, fmt.Errorf("redis-benchmark: %w", err)
+		return nil, fmt.Errorf("redis-benchmark: %w: %s", err, out[max(0, len(out)-300):])
 	}
 	after, err := p.cpu()
 	if err != nil {
@@ -177,7 +177,7 @@ func (p *process) benchmark(ctx context.Context, n int, args ...string) (metrics
 // it takes the first line at or above that percentile.
 func parseBenchmark(text string) (metrics, error) {
 	f := metrics{}
-	m := regexp.MustCompile(`throughput summary: ([\d.]+) requests`).FindStringSubmatch(text)
+	m := regexp.MustCompile(`throughput summary: ([\d.]+|inf) requests`).FindStringSubmatch(text) // inf below 1 ms
 	if m == nil {
 		return nil, fmt.Errorf("cannot parse redis-benchmark output: %.300s", text)
 	}

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
@@ -32,6 +33,7 @@ const (
 
 const (
 	serverPort, sentinelPort = "6379", "26379"
+	hostProxyPort            = "6380"
 	siteTimeout              = time.Minute // for a step that involves no fault
 )
 
@@ -42,10 +44,12 @@ type site struct {
 	side               string
 	dir                string
 	network            *sandbox.Network
+	latency            *sandbox.Latency // nil without siteSettings.roundTrip
 	ips                []string
 	servers, sentinels []*child.Process
 	proxy              *child.Process // nil with Redis
 	password           string         // of the application
+	tls                *tls.Config    // with a client certificate; nil with Redis
 	admin              *admin.Deployment
 }
 
@@ -54,6 +58,8 @@ type siteSettings struct {
 	downAfter  time.Duration // of Redis Sentinel
 	aof        bool          // Redis has appendfsync always
 	serverArgs []string      // added to the data servers' command lines
+	fsync      time.Duration // if not 0, a delay that replaces each fsync
+	roundTrip  time.Duration // between any two hosts
 }
 
 // startSite starts a site and waits until it could lose its master. The caller must close it.
@@ -66,9 +72,14 @@ func (b *bench) startSite(ctx context.Context, side, name string, r siteSettings
 		return nil, err
 	}
 	for i, h := range s.network.Hosts {
-		h.PassFsyncs()
+		if r.fsync == 0 {
+			h.PassFsyncs()
+		}
 		s.ips = append(s.ips, s.network.NewIP())
 		err = errors.Join(err, h.FsyncError(), s.network.SetIP(i, s.ips[i]))
+	}
+	if s.addFsyncDelay(r.fsync); r.roundTrip > 0 && err == nil {
+		s.latency, err = s.network.AddLatency(s.ips, r.roundTrip)
 	}
 	login := client.Options{Dial: s.network.Hub.Dial}
 	access := admin.Access{Master: masterName, Sentinel: login, Node: login, Timeout: 10 * time.Second}
@@ -90,6 +101,12 @@ func (b *bench) startSite(ctx context.Context, side, name string, r siteSettings
 		return nil, err
 	}
 	return s, nil
+}
+
+func (s *site) addFsyncDelay(d time.Duration) {
+	for _, h := range s.network.Hosts {
+		h.AddFsyncDelay(d)
+	}
 }
 
 func (s *site) root(host int) string { return filepath.Join(s.dir, fmt.Sprint("host", host)) }
@@ -128,7 +145,7 @@ func (s *site) installVedette(ctx context.Context, binary string, access *admin.
 	access.Node.TLS, access.Node.Username = secure, "admin"
 	access.Sentinel = access.Node
 	access.Node.Password, access.Sentinel.Password = secret(reference.ServerAdmin), secret(reference.SentinelAdmin)
-	s.password = secret(reference.ServerDefault)
+	s.password, s.tls = secret(reference.ServerDefault), secure
 	return err
 }
 
@@ -317,6 +334,12 @@ func (s *site) dial(ctx context.Context, network, addr string) (net.Conn, error)
 	return s.network.Hosts[applicationHost].Dial(ctx, network, addr)
 }
 
+// dialHostProxy opens the application's connection number i to the data hosts' proxy ports, which take turns.
+func (s *site) dialHostProxy(ctx context.Context, i int) (*client.Conn, error) {
+	addr := net.JoinHostPort(s.ips[i%len(s.sentinels)], hostProxyPort)
+	return client.Dial(ctx, "tcp", addr, client.Options{Dial: s.dial, TLS: s.tls, Password: s.password, BufferBytes: idleBufferBytes})
+}
+
 // verify counts the errors of a stopped application, and compares its writes with the master's data.
 func (s *site) verify(ctx context.Context, a *application, m metrics) error {
 	m["errors"], m["lost"], m["duplicates"] = 0, 0, 0
@@ -335,6 +358,9 @@ func (s *site) close() {
 	}
 	if s.proxy != nil {
 		s.proxy.Kill()
+	}
+	if s.latency != nil {
+		s.latency.Close()
 	}
 	s.admin.Close()
 	s.network.Close()

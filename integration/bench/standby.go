@@ -71,7 +71,7 @@ func (b *bench) measureSites(ctx context.Context, side string, pair int) error {
 		if side == syncSite {
 			n = 20 * l.conns
 		}
-		m, err := l.runOn(ctx, set, n)
+		m, err := l.run(ctx, &process{set.Proxy}, n, "-a", set.Password())
 		if err == nil {
 			err = b.journal.add(l.name(), side, pair, m)
 		}
