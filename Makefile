@@ -30,7 +30,7 @@ CONCURRENT = $(GO) list -f '{{.ImportPath}} {{.Imports}} {{.TestImports}} {{.XTe
 # What the programs in scripts/ share with this file. They split each value into words.
 SCRIPT_ENV = GO='$(GO)' MAKE='$(MAKE)' ONE_BUILD='$(ONE_BUILD)' RACE='$(RACE)' E2E='$(E2E)'
 
-.PHONY: build demo test test-packages test-sample test-integration test-e2e test-sim test-long test-hosts hosts test-kubernetes test-crash test-again test-paused chaos nightly check api vulncheck contents bench bench-sentinel animation profile fuzz image install deb release clean help
+.PHONY: build demo test test-packages test-sample test-integration test-e2e test-sim test-long test-hosts hosts test-kubernetes test-crash test-again test-paused chaos nightly check api vulncheck contents bench figures bench-sentinel animation profile fuzz image install deb release clean help
 
 build: ## build ./vedette, a static binary
 	GO=$(GO) deploy/build.sh vedette
@@ -153,6 +153,14 @@ PAIRS ?= 15
 WHAT  ?= faults reference serving memory snapshot fullsync failover
 bench: build ## benchmark against redis-server and Redis Sentinel, interleaved: PAIRS=15 WHAT='reference ...'
 	$(GO) run ./integration/bench -pairs $(PAIRS) $(BENCHFLAGS) $(WHAT)
+
+# The binary and its results are kept until a commit changes more than Markdown, so a run resumes after writing tables.
+FIGURES_DIR ?= bin/figures/$(shell git log -1 --format=%h -- . ':!*.md')
+figures: ## regenerate the published benchmark tables, as root; resumes: SUITES='reference ...'
+	@test -x $(FIGURES_DIR)/vedette || test -z "$$(git status --porcelain)" || { echo 'figures need an unmodified tree' >&2; exit 1; }
+	test -x $(FIGURES_DIR)/vedette || GO=$(GO) deploy/build.sh $(FIGURES_DIR)/vedette
+	$(GO) run ./integration/bench -published -give-up 10s -vedette $(FIGURES_DIR)/vedette -out $(FIGURES_DIR) -write docs/reference/figures.md $(BENCHFLAGS) $(SUITES)
+	$(GO) test ./integration/repository -run Figures -args -rewrite
 
 bench-sentinel: build ## compare the cost of monitoring 1, 100 and 1000 masters with Redis Sentinel
 	$(GO) run ./integration/bench -pairs 3 $(BENCHFLAGS) sentinels

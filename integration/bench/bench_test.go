@@ -137,8 +137,10 @@ func TestReportLeavesTablesWithoutResultsUnchanged(t *testing.T) {
 	if err := os.WriteFile(o.page, []byte(before), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if err := report(o, suites()); err != nil {
-		t.Fatal(err)
+	for _, s := range suites() {
+		if err := report(o, s); err != nil {
+			t.Fatal(err)
+		}
 	}
 	if got, _ := os.ReadFile(o.page); string(got) != before {
 		t.Errorf("page is %s", got)

@@ -16,6 +16,8 @@ const (
 	// noise, and too short to make a replica leave the in-sync set.
 	costStep    = 10 * time.Millisecond
 	costSamples = 11
+	// maxCostDepth excludes bulk loads, whose batches grow with the delay, so that the count would be wrong.
+	maxCostDepth = 100
 )
 
 func cloudSides() []string { return []string{vedetteSide, leaseSide, redisSide} }
@@ -91,7 +93,7 @@ func (s *site) measureShape(ctx context.Context, traffic shape, d time.Duration)
 	ctx, cancel := context.WithTimeout(ctx, 2*siteTimeout)
 	defer cancel()
 	m, err := traffic.measure(ctx, s.endpoint(), d)
-	if err != nil || traffic.conns > 1 || traffic.op.reconnects {
+	if err != nil || traffic.conns > 1 || traffic.pipeline > maxCostDepth || traffic.op.reconnects {
 		return m, err
 	}
 	latencyInSteps := func(add func(time.Duration)) float64 {

@@ -72,7 +72,8 @@ func coresPairs(ctx context.Context, b *bench, servers map[string]*process, thre
 		}
 		for pair := range b.pairs {
 			for _, side := range sides(pair) {
-				if b.journal.has(name, side, pair) {
+				// Redis's main thread spins while it waits for I/O threads, so its CPU time would not compare.
+				if b.journal.has(name, side, pair) || side == redisSide && threads > 1 {
 					continue
 				}
 				f, err := loopTime(ctx, servers[side], side, l, l.requests(b.quick))
@@ -123,5 +124,5 @@ func reportCores(t *table, j *journal, cases []benchCase) {
 	for _, c := range cases {
 		t.compare(j, c.name, "loop_us", c.title, 2)
 	}
-	t.note("Vedette: wall-clock time, including waits for a CPU. Redis: CPU time of its main thread.")
+	t.note("Vedette: wall-clock time, including waits for a CPU. Redis: CPU time of its main thread, without I/O threads.")
 }

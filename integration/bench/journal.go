@@ -7,8 +7,10 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 )
 
 // The two implementations under comparison. A pair is one run of each.
@@ -26,6 +28,7 @@ type entry struct {
 	Side    string  `json:"side"`
 	Pair    int     `json:"pair"`
 	Figures metrics `json:"figures"`
+	origin
 }
 
 // journal stores a suite's results as JSON lines, so that an interrupted suite can resume and tables
@@ -33,6 +36,7 @@ type entry struct {
 type journal struct {
 	f       *os.File
 	entries []entry
+	origin  origin // of new entries
 }
 
 func journalPath(o *options, suiteName string) string {
@@ -44,15 +48,11 @@ func openJournal(o *options, suiteName string) (*journal, error) {
 	if err := os.MkdirAll(o.out, 0o755); err != nil {
 		return nil, err
 	}
-	if o.fresh {
-		if err := os.Remove(journalPath(o, suiteName)); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return nil, err
-		}
-	}
 	j, err := readJournal(o, suiteName)
 	if err != nil {
 		return nil, err
 	}
+	j.origin = o.origin
 	j.f, err = os.OpenFile(journalPath(o, suiteName), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
 	return j, err
 }
@@ -92,7 +92,7 @@ func (j *journal) has(name, side string, pair int) bool {
 
 // add appends the metrics of a run to the journal and prints them to stderr.
 func (j *journal) add(name, side string, pair int, f metrics) error {
-	e := entry{Case: name, Side: side, Pair: pair, Figures: f}
+	e := entry{Case: name, Side: side, Pair: pair, Figures: f, origin: j.origin}
 	line, err := json.Marshal(e)
 	if err != nil {
 		return fmt.Errorf("%s: %w", name, err)
@@ -144,7 +144,7 @@ func (j *journal) ratiosBetween(name, side, other, metric string) []float64 {
 func (j *journal) sampleSizeNote(cases []benchCase) string {
 	minPairs, maxPairs := 0, 0
 	for _, c := range cases {
-		if n := j.pairs(c.name); n > 0 {
+		if n := j.completePairs(c.name); n > 0 {
 			minPairs, maxPairs = min(cmp.Or(minPairs, n), n), max(maxPairs, n)
 		}
 	}
@@ -152,6 +152,27 @@ func (j *journal) sampleSizeNote(cases []benchCase) string {
 		return fmt.Sprintf("Pairs: %d.", maxPairs)
 	}
 	return fmt.Sprintf("Pairs: %d to %d.", minPairs, maxPairs)
+}
+
+// origins describes the binaries that produced the results.
+func (j *journal) origins() (list []string) {
+	for _, e := range j.entries {
+		if text := e.describe(); !slices.Contains(list, text) {
+			list = append(list, text)
+		}
+	}
+	return list
+}
+
+// completePairs returns the fewest runs of a case among the sides that have any.
+func (j *journal) completePairs(name string) int {
+	runs := map[string]int{vedetteSide: 0}
+	for _, e := range j.entries {
+		if e.Case == name {
+			runs[e.Side]++
+		}
+	}
+	return slices.Min(slices.Collect(maps.Values(runs)))
 }
 
 // pairs returns the number of Vedette runs recorded for a case.

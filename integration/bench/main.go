@@ -8,13 +8,15 @@
 // backup, failover, noloss, standby, reads, proxy, cache, cluster, shards, idlecluster, proxyshards, moves, sentinels, tls, modules, search and vectors.
 // By default all of them run. Each result is appended to a per-suite file in the -out directory, so the
 // next invocation resumes where the last one stopped; -fresh starts over. `bench report` prints tables
-// of the stored results, and -write inserts them between the markers of a Markdown page.
+// of the stored results, and -write inserts those that may be published (see publish.go) between the
+// markers of a Markdown page.
 //
 // It is a command rather than a test because it runs for minutes to hours, asserts nothing, and keeps
 // its results.
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -45,12 +47,20 @@ type options struct {
 	page    string // Markdown page whose tables are replaced
 	only    string // regular expression that selects cases by name
 
+	published bool   // run the published cases, with the pairs that each needs
+	origin    origin // of the results of this invocation
+	release   string // whose results -write accepts
+
 	keep bool // keep the servers' directories
 
 	backupMB   []int    // dataset sizes of the backup suite
 	recoveryMB []int    // likewise for the recovery suite
 	proxyArgs  []string // added to the command line of `vedette proxy` in the proxy suite
 	faults     faultOptions
+}
+
+func defaultOptions() *options {
+	return &options{backupMB: []int{500, 5000}, recoveryMB: []int{200, 2000}}
 }
 
 // suite is a group of benchmark cases that produces one table.
@@ -71,8 +81,8 @@ type benchCase struct {
 
 // suites returns all suites in run order.
 func suites() []suite {
-	return []suite{faultsSuite(), recoverySuite(), soakSuite(), referenceSuite(), sweepSuite(), cloudSuite(), idleSuite(), servingSuite(), coresSuite(), typesSuite(), scriptsSuite(), memorySuite(), typeMemorySuite(), stallsSuite(), largeSuite(), snapshotSuite(), fullSyncSuite(), importSuite(), aofSuite(),
-		backupSuite(), failoverSuite(), noLossSuite(), standbySuite(), readsSuite(), proxySuite(), cacheSuite(), clusterSuite(), shardsSuite(), idleClusterSuite(), proxyShardsSuite(), migrationSuite(), sentinelsSuite(), tlsSuite(), modulesSuite(), searchSuite(), vectorsSuite()}
+	return []suite{faultsSuite(), recoverySuite(), referenceSuite(), sweepSuite(), cloudSuite(), idleSuite(), servingSuite(), coresSuite(), typesSuite(), scriptsSuite(), memorySuite(), typeMemorySuite(), stallsSuite(), largeSuite(), snapshotSuite(), fullSyncSuite(), importSuite(), aofSuite(),
+		backupSuite(), failoverSuite(), noLossSuite(), standbySuite(), readsSuite(), proxySuite(), cacheSuite(), clusterSuite(), shardsSuite(), idleClusterSuite(), proxyShardsSuite(), migrationSuite(), sentinelsSuite(), tlsSuite(), modulesSuite(), searchSuite(), vectorsSuite(), soakSuite()}
 }
 
 func main() {
@@ -86,15 +96,16 @@ func main() {
 }
 
 func run(ctx context.Context, args []string) error {
-	o := &options{backupMB: []int{500, 5000}, recoveryMB: []int{200, 2000}}
+	o := defaultOptions()
 	fs := flag.NewFlagSet("bench", flag.ExitOnError)
 	fs.IntVar(&o.pairs, "pairs", 15, "number of interleaved pairs of runs per case")
 	fs.BoolVar(&o.quick, "quick", false, "use small sizes to test the harness; results are meaningless")
+	fs.BoolVar(&o.published, "published", false, "run only the published cases, each with the pairs that -write requires")
 	fs.BoolVar(&o.fresh, "fresh", false, "discard earlier results")
 	fs.StringVar(&o.vedette, "vedette", "./vedette", "Vedette binary to measure")
 	fs.StringVar(&o.redis, "redis", "redis-server", "Redis binary to compare with")
 	fs.StringVar(&o.out, "out", "bin/bench", "directory for the results")
-	fs.StringVar(&o.page, "write", "", "Markdown file in which to update the tables")
+	fs.StringVar(&o.page, "write", "", "Markdown file in which to update the published tables")
 	fs.StringVar(&o.only, "only", "", "run only the cases that match this regular expression")
 	fs.Func("backup-mb", "comma-separated dataset sizes of the backup suite, in MB (default 500,5000)", func(s string) error { return parseSizes(&o.backupMB, s) })
 	fs.Func("recovery-mb", "likewise for the recovery suite (default 200,2000)", func(s string) error { return parseSizes(&o.recoveryMB, s) })
@@ -111,12 +122,38 @@ func run(ctx context.Context, args []string) error {
 	if o.quick {
 		o.out += "-quick"
 	}
-	if !reportOnly {
-		if err := measure(ctx, o, chosen); err != nil {
+	if o.page != "" {
+		if o.release, err = currentRelease(); err != nil {
 			return err
 		}
 	}
-	return report(o, chosen)
+	if !reportOnly {
+		if err := o.resolveBinaries(ctx); err != nil {
+			return err
+		}
+	}
+	return runSuites(ctx, o, chosen, reportOnly)
+}
+
+// runSuites measures and reports one suite after another. A failure does not stop the later ones.
+func runSuites(ctx context.Context, o *options, chosen []suite, reportOnly bool) error {
+	var failures []error
+	for _, p := range chosen {
+		if _, published := publications()[p.name]; o.published && !published || ctx.Err() != nil {
+			continue
+		}
+		var err error
+		if !reportOnly {
+			err = measure(ctx, o, p)
+		}
+		if err == nil {
+			err = report(o, p)
+		}
+		if err != nil {
+			failures = append(failures, fmt.Errorf("%s: %w", p.name, err))
+		}
+	}
+	return cmp.Or(ctx.Err(), errors.Join(failures...))
 }
 
 // selectSuites resolves the suite names given on the command line.
@@ -148,7 +185,8 @@ type bench struct {
 	ports   *child.Ports
 }
 
-func measure(ctx context.Context, o *options, chosen []suite) error {
+// resolveBinaries finds and identifies the binaries. It fails if -write would refuse their results.
+func (o *options) resolveBinaries(ctx context.Context) (err error) {
 	for _, bin := range []*string{&o.vedette, &o.redis} {
 		path, err := exec.LookPath(*bin)
 		if err != nil {
@@ -158,19 +196,40 @@ func measure(ctx context.Context, o *options, chosen []suite) error {
 			return err
 		}
 	}
+	if o.origin, err = identify(ctx, o); err != nil || o.page == "" {
+		return err
+	}
+	return o.origin.check(o.release)
+}
+
+// measure runs the selected cases of a suite.
+func measure(ctx context.Context, o *options, p suite) error {
 	only, err := regexp.Compile(o.only)
 	if err != nil {
 		return err
 	}
-	for _, p := range chosen {
-		if err := measureSuite(ctx, o, p, only); err != nil {
-			return fmt.Errorf("%s: %w", p.name, err)
+	if o.fresh {
+		if err := os.RemoveAll(journalPath(o, p.name)); err != nil {
+			return err
+		}
+	}
+	cases := slices.DeleteFunc(p.cases(o), func(c benchCase) bool { return !only.MatchString(c.name) })
+	if !o.published {
+		return measureCases(ctx, o, p, cases)
+	}
+	pass, published := *o, publications()[p.name]
+	for _, pass.pairs = range []int{published.pairs, quotedPairs} {
+		if err := measureCases(ctx, &pass, p, published.needing(pass.pairs, cases)); err != nil {
+			return err
 		}
 	}
 	return nil
 }
 
-func measureSuite(ctx context.Context, o *options, p suite, only *regexp.Regexp) error {
+func measureCases(ctx context.Context, o *options, p suite, cases []benchCase) error {
+	if len(cases) == 0 {
+		return nil
+	}
 	j, err := openJournal(o, p.name)
 	if err != nil {
 		return err
@@ -179,12 +238,7 @@ func measureSuite(ctx context.Context, o *options, p suite, only *regexp.Regexp)
 	if err != nil {
 		return err
 	}
-	b := &bench{options: o, journal: j, dir: dir, ports: child.NewPorts()}
-	for _, c := range p.cases(o) {
-		if only.MatchString(c.name) {
-			b.cases = append(b.cases, c)
-		}
-	}
+	b := &bench{options: o, journal: j, cases: cases, dir: dir, ports: child.NewPorts()}
 	start := time.Now()
 	fmt.Fprintf(os.Stderr, "# %s\n", p.name)
 	err = p.run(ctx, b)
@@ -228,27 +282,31 @@ func (o *options) scaled(d time.Duration) time.Duration {
 	return d
 }
 
-// report prints the tables of the chosen suites and, with -write, updates the Markdown page.
-func report(o *options, chosen []suite) error {
-	for _, p := range chosen {
-		j, err := readJournal(o, p.name)
-		if err != nil {
-			return err
-		}
-		t := &table{}
-		if len(j.entries) > 0 { // a table without rows leaves the page unchanged
-			p.report(t, j, p.cases(o))
-		}
-		t.note("%s", j.sampleSizeNote(p.cases(o)))
-		text := t.markdown()
-		fmt.Printf("## %s\n\n%s\n", p.title, text)
-		if o.page != "" && len(t.rows) > 0 {
-			if err := replaceTable(o.page, p.name, text); err != nil {
-				return err
-			}
-		}
+// report prints the table of a suite. With -write, a published suite's table has only the published cases,
+// and replaces the one on the page, unless it has no results.
+func report(o *options, p suite) error {
+	j, err := readJournal(o, p.name)
+	if err != nil {
+		return err
 	}
-	return nil
+	t, cases := &table{}, p.cases(o)
+	published, writes := publications()[p.name]
+	if writes = writes && o.page != ""; writes {
+		cases = published.needing(1, p.cases(defaultOptions()))
+		j.entries = slices.DeleteFunc(j.entries, func(e entry) bool { return !containsCase(cases, e.Case) })
+	}
+	if len(j.entries) > 0 {
+		p.report(t, j, cases)
+	}
+	t.note("%s. %s", strings.Join(j.origins(), "; "), j.sampleSizeNote(cases))
+	fmt.Printf("## %s\n\n%s\n", p.title, t.markdown())
+	if !writes || len(j.entries) == 0 {
+		return nil
+	}
+	if err := published.check(j, cases, o.release); err != nil {
+		return fmt.Errorf("not published: %w", err)
+	}
+	return replaceTable(o.page, p.name, t.markdown())
 }
 
 // replaceTable replaces the text between a suite's two markers in a Markdown page.

@@ -57,21 +57,27 @@ func measureMemory(ctx context.Context, b *bench, side string) (metrics, error) 
 		return nil, err
 	}
 	defer func() { p.Kill() }()
-	empty, err := p.rss()
+	unused, err := b.startServer(ctx, side) // stays empty, and settles for as long as p
 	if err != nil {
 		return nil, err
 	}
+	defer unused.Kill()
 	data := smallKeys(b.quick)
 	start := time.Now()
 	if err := data.load(ctx, p.Addr()); err != nil {
 		return nil, err
 	}
-	f := metrics{"load_s": time.Since(start).Seconds(), "empty_mb": empty / megabyte}
+	f := metrics{"load_s": time.Since(start).Seconds()}
 	time.Sleep(settleTime(b.quick))
 	full, err := p.rss()
 	if err != nil {
 		return nil, err
 	}
+	empty, err := unused.rss()
+	if err != nil {
+		return nil, err
+	}
+	f["empty_mb"] = empty / megabyte
 	f["rss_mb"], f["per_key_bytes"] = full/megabyte, full/float64(data.keys)
 	c := p.client()
 	defer c.Close()
@@ -107,7 +113,7 @@ func reportMemory(t *table, j *journal, _ []benchCase) {
 	}{
 		{"rss_mb", "RSS 30 s after loading, MiB", 0},
 		{"per_key_bytes", "RSS per key, bytes", 1},
-		{"empty_mb", "RSS of the empty server, MiB", 1},
+		{"empty_mb", "RSS of an empty server after the same time, MiB", 1},
 		{"load_s", "load time, s", 1},
 		{"save_s", "SAVE, s", 1},
 		{"start_s", "startup from RDB until PING succeeds, s", 1},

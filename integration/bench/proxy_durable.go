@@ -17,7 +17,7 @@ type durableLoad struct {
 
 func durableLoads() []durableLoad {
 	return []durableLoad{
-		{benchCase{"durable-set", "Durable SET"}, runSets},
+		{benchCase{"durable-set", "Durable SET without TLS"}, runSets},
 		{benchCase{"durable-mix", "Durable, nine GETs to one SET"}, runMix},
 	}
 }

@@ -46,7 +46,7 @@ func sentinelsSuite() suite {
 
 const (
 	discoveryTimeout    = 3 * time.Minute  // for all sentinels to discover all instances
-	idleDuration        = 20 * time.Second // duration of the idle measurement
+	idleDuration        = 10 * time.Second // one INFO period; the sentinels settle for as long first
 	massFailoverTimeout = time.Minute      // for all sentinels to report all failovers
 )
 
@@ -100,7 +100,7 @@ func (s scale) run(ctx context.Context, b *bench, side string) (metrics, error) 
 		}
 	}
 	got := metrics{"form_s": time.Since(began).Seconds()}
-	if err := sleep(ctx, settleTime(b.quick)); err != nil {
+	if err := sleep(ctx, b.scaled(idleDuration)); err != nil {
 		return nil, err
 	}
 	if err := idleCost(ctx, d, got); err != nil {

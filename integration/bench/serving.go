@@ -133,12 +133,7 @@ func runServing(ctx context.Context, b *bench) error {
 
 // includes reports whether -only selects the named case.
 func (b *bench) includes(name string) bool {
-	for _, c := range b.cases {
-		if c.name == name {
-			return true
-		}
-	}
-	return false
+	return containsCase(b.cases, name)
 }
 
 // run sends n requests. args are further options of redis-benchmark.

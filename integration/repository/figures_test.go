@@ -11,7 +11,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/testsupport/golden"
 )
 
-// The README's table quotes the results of make bench.
+// The README's table quotes the results of make figures.
 func TestReadmeQuotesTheFigures(t *testing.T) {
 	faults, throughput := benchTable(t, "faults"), benchTable(t, "reference")
 	row := func(table [][]string, name string) int {
@@ -28,8 +28,8 @@ func TestReadmeQuotesTheFigures(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if strings.Contains(cell, "no recovery") {
-			return fmt.Sprintf("a client was still blocked when the run ended after %d s", int(ms/1000))
+		if m := regexp.MustCompile(`(\d+)\d{3}\)?; no recovery (in .*)`).FindStringSubmatch(cell); m != nil {
+			return fmt.Sprintf("a client was still blocked after %s s, %s", m[1], m[2])
 		}
 		return fmt.Sprintf("%.0f ms", ms)
 	}
@@ -40,16 +40,19 @@ func TestReadmeQuotesTheFigures(t *testing.T) {
 	table := "| Measurement | Vedette | Redis |\n| --- | --- | --- |\n"
 	add := func(cells ...string) { table += "| " + strings.Join(cells, " | ") + " |\n" }
 	add("Master killed: longest pause", pause(killed[1]), pause(killed[4]))
-	add("Master killed: errors of ten clients", count(killed[3], failed), count(killed[5], failed))
+	add("Master killed: errors of ten clients, all runs", count(killed[3], failed), count(killed[5], failed))
 	add("Master's host frozen: longest pause", pause(frozen[1]), pause(frozen[4]))
 	replica := faults[row(faults, "A replica's host powered off")]
 	add("A replica's host lost: longest pause", pause(replica[1]), pause(replica[4]))
 	add("Planned failover: longest pause", pause(planned[1]), pause(planned[4]))
-	add("Planned failover: acknowledged writes lost", count(planned[3], lost), count(planned[5], lost))
+	add("Planned failover: acknowledged writes lost, all runs", count(planned[3], lost), count(planned[5], lost))
+	peer := "1, without persistence"
+	if strings.Contains(benchSection(t, "reference"), "Redis has `appendfsync always`") {
+		peer = "1, with `appendfsync always`"
+	}
 	for _, command := range []string{"SET", "GET"} {
-		i := row(throughput, command)
-		withTLS, without := strings.Fields(throughput[i][3])[0], strings.Fields(throughput[i+1][3])[0]
-		add(command+" throughput, 50 connections", withTLS+" × ("+without+" × without TLS)", "1")
+		ratio := throughput[row(throughput, command+" 100 B, 50 connections, pipeline 1")][3]
+		add(command+" throughput, 50 connections", strings.Fields(ratio)[0]+" ×", peer)
 	}
 
 	readme, err := os.ReadFile("README.md")
@@ -57,22 +60,23 @@ func TestReadmeQuotesTheFigures(t *testing.T) {
 	if old == nil {
 		t.Fatal("the README has no table of measurements", err)
 	}
-	_, notes, _ := strings.Cut(readFile(t, "docs/reference/figures.md"), "<!-- bench faults -->")
-	pairs := regexp.MustCompile(`Pairs: \d+`).FindString(notes)
+	pairs := regexp.MustCompile(`Pairs: \d+`).FindString(benchSection(t, "faults"))
 	if strings.Contains(string(readme), "Each fault row is a single run") != (pairs == "Pairs: 1") {
 		t.Errorf("the README misstates the number of runs; the faults suite has %q", pairs)
 	}
 	golden.Text(t, "README.md", strings.Replace(string(readme), string(old), table, 1))
 }
 
+// benchSection returns a benchmark suite's published table with its notes.
+func benchSection(t *testing.T, suite string) string {
+	_, section, _ := strings.Cut(readFile(t, "docs/reference/figures.md"), "<!-- bench "+suite+" -->\n")
+	section, _, _ = strings.Cut(section, "<!-- end ")
+	return section
+}
+
 // benchTable returns the cells of a benchmark suite's published results.
 func benchTable(t *testing.T, suite string) (rows [][]string) {
-	page, err := os.ReadFile("docs/reference/figures.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, table, _ := strings.Cut(string(page), "<!-- bench "+suite+" -->\n")
-	table, _, _ = strings.Cut(table, "\n\n")
+	table, _, _ := strings.Cut(benchSection(t, suite), "\n\n")
 	for line := range strings.Lines(table) {
 		rows = append(rows, strings.Split(strings.Trim(line, "| \n"), " | "))
 	}

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// These scripts have performance targets. See docs/reference/figures.md for the comparison with Redis.
+// These scripts have performance targets. `make bench WHAT=scripts` compares them with Redis.
 func BenchmarkScripts(b *testing.B) {
 	for _, script := range []struct{ name, text string }{
 		{"empty", `for i = 1, 10000 do end`},
