@@ -24,19 +24,19 @@ services:
     <<: *data
     hostname: data1
     ports: ["127.0.0.1:6379:6379"]
-    command: server --port 6379 --http-port 9379 --protected-mode no --dir /data --appendonly yes --replica-announce-ip data1 --repl-diskless-sync-delay 0
+    command: server --port 6379 --http-port 9379 --protected-mode no --dir /data --appendonly yes --appendfsync always --replica-announce-ip data1 --repl-diskless-sync-delay 0
     volumes: ["data1:/data"]
   data2:
     <<: *data
     hostname: data2
     ports: ["127.0.0.1:6380:6380"]
-    command: server --port 6380 --http-port 9379 --protected-mode no --dir /data --appendonly yes --replica-announce-ip data2 --repl-diskless-sync-delay 0 --replicaof data1 6379
+    command: server --port 6380 --http-port 9379 --protected-mode no --dir /data --appendonly yes --appendfsync always --replica-announce-ip data2 --repl-diskless-sync-delay 0 --replicaof data1 6379
     volumes: ["data2:/data"]
   data3:
     <<: *data
     hostname: data3
     ports: ["127.0.0.1:6381:6381"]
-    command: server --port 6381 --http-port 9379 --protected-mode no --dir /data --appendonly yes --replica-announce-ip data3 --repl-diskless-sync-delay 0 --replicaof data1 6379
+    command: server --port 6381 --http-port 9379 --protected-mode no --dir /data --appendonly yes --appendfsync always --replica-announce-ip data3 --repl-diskless-sync-delay 0 --replicaof data1 6379
     volumes: ["data3:/data"]
 
   # The sentinels share one read-only sentinel.conf and keep their state in their own volumes.

@@ -2,7 +2,8 @@
 #
 #   docker-compose -f docker-compose.yml -f redis.yml up -d
 #
-# They use separate volumes, because the Redis image runs as a different user.
+# They use separate volumes, because the Redis image runs as a different user. So do the sentinels:
+# Redis lacks no-loss mode, which the usual volumes record.
 #
 # Add `--appendonly yes` for new volumes. It is not set here because Redis, unlike Vedette, then
 # ignores an existing dump.rdb and starts empty. With existing data, first send each server
@@ -28,7 +29,17 @@ services:
     volumes: ["redis3:/data"]
     healthcheck: {test: ["CMD", "redis-cli", "-p", "6381", "ping"], interval: 2s}
 
+  sentinel1:
+    volumes: ["./redis-sentinel.conf:/etc/vedette/sentinel.conf:ro", "redis-sentinel1:/data"]
+  sentinel2:
+    volumes: ["./redis-sentinel.conf:/etc/vedette/sentinel.conf:ro", "redis-sentinel2:/data"]
+  sentinel3:
+    volumes: ["./redis-sentinel.conf:/etc/vedette/sentinel.conf:ro", "redis-sentinel3:/data"]
+
 volumes:
   redis1: {}
   redis2: {}
   redis3: {}
+  redis-sentinel1: {}
+  redis-sentinel2: {}
+  redis-sentinel3: {}

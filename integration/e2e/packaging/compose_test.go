@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/integration/internal/harness"
+	"github.com/vedette-ha/vedette/internal/reference"
 	"github.com/vedette-ha/vedette/internal/testsupport/hang"
 )
 
@@ -27,7 +28,7 @@ const maxImageSize = 60_000_000
 // killed. The old master rejoins when its container is recreated with a new IP address. A connection
 // from the host to the proxy survives all failovers.
 //
-// The test runs alone: the file's detection time is one second, for which other tests can starve a container.
+// The test runs alone: the file's detection time is half a second, for which other tests can starve a container.
 func TestLongCompose(t *testing.T) {
 	harness.NeedLong(t)
 	harness.Alone(t)
@@ -44,9 +45,10 @@ func TestLongCompose(t *testing.T) {
 	d.bringUp()
 	master := "data1"
 	d.awaitMaster(func(now string) bool { return now == master })
+	d.awaitNoLoss()
 	incr := d.proxyCounter()
 	incr()
-	d.write(master) // also waits until the increment is replicated
+	d.write(master)
 
 	oldAddr := d.address(master)
 	victim := d.container(master)
@@ -70,6 +72,10 @@ func TestLongCompose(t *testing.T) {
 	harness.Eventually(t, func() error { return checkReplicaOf(addrs, master, next) })
 	t.Logf("%s is a replica after %v", master, time.Since(began))
 	d.awaitMaster(func(now string) bool { return now == next })
+	d.awaitNoLoss()
+	if status, _ := d.run("docker", "exec", d.container("sentinel1"), "/vedette", "status"); status == "" || strings.Contains(status, "possibly lost") {
+		t.Errorf("status after the failover:\n%s", status)
+	}
 	d.drill("partition-master")
 	incr()
 	for service, target := range map[string]string{"watch": "master " + next, "watch-proxy": "proxy  proxy"} {
@@ -81,6 +87,63 @@ func TestLongCompose(t *testing.T) {
 			return nil
 		})
 	}
+}
+
+// The volumes of an asynchronous replica set switch to no-loss mode, even if its master is no longer the
+// one that the command lines name.
+func TestLongComposeUpgrade(t *testing.T) {
+	harness.NeedLong(t)
+	harness.Alone(t)
+	d := newDeployment(t)
+	install := func(name string) {
+		harness.Must(t, os.WriteFile(filepath.Join(d.dir, "sentinel.conf"), []byte(composeFile(t, name)), 0o644))
+	}
+	install("redis-sentinel.conf")
+	d.bringUp()
+	d.write(d.awaitMaster(func(now string) bool { return now == "data1" }))
+	d.compose("stop", "data1")
+	d.awaitMaster(func(now string) bool { return now != "data1" })
+	d.compose("down")
+
+	install("sentinel.conf")
+	d.compose("up", "-d")
+	d.awaitNoLoss()
+	master := d.awaitMaster(func(string) bool { return true })
+	if r, err := harness.QueryAddr(d.hostPort(master), "GET", "before"); err != nil || r.Text != "kept" {
+		t.Errorf("%s lost a write: %q, %v", master, r.Raw, err)
+	}
+}
+
+func TestComposeSettingsMatchReference(t *testing.T) {
+	harness.Parallel(t)
+	for _, s := range new(reference.Deployment).MasterSettings() {
+		if line := fmt.Sprintln("sentinel", s.Name, harness.MasterName, s.Value); !strings.Contains(composeFile(t, "sentinel.conf"), "\n"+line) {
+			t.Errorf("sentinel.conf lacks %q", line)
+		}
+	}
+	if n := strings.Count(composeFile(t, "docker-compose.yml"), "--appendonly yes --appendfsync always"); n != 3 {
+		t.Errorf("%d servers have appendfsync always, want 3", n)
+	}
+}
+
+func composeFile(t *testing.T, name string) string {
+	t.Helper()
+	text, err := os.ReadFile(harness.RepoPath("deploy/compose/" + name))
+	harness.Must(t, err)
+	return string(text)
+}
+
+// awaitNoLoss waits until no-loss mode is in effect with three in-sync servers.
+func (d *deployment) awaitNoLoss() {
+	d.t.Helper()
+	addr := d.hostPort("sentinel1")
+	harness.Eventually(d.t, func() error {
+		r, err := harness.QueryAddr(addr, "SENTINEL", "MASTER", harness.MasterName)
+		if m := harness.Pairs(r); err == nil && (m["no-loss-state"] != "safe" || strings.Count(m["no-loss-copies"], "=") != 3) {
+			err = fmt.Errorf("%s says %v", addr, m)
+		}
+		return err
+	})
 }
 
 // proxyCounter connects to the proxy's published port. The returned function increments a counter on
@@ -113,8 +176,7 @@ func (d *deployment) drill(scenario string) {
 		d.t.Log("skipping the drill: needs root")
 		return
 	}
-	// Replication is asynchronous here, so the writes acknowledged at the instant of the fault may be lost.
-	cmd := exec.Command(harness.RepoPath("deploy/compose/drill.sh"), scenario, "--yes", "--max-outage", harness.WaitTimeout.String(), "--max-lost", "20")
+	cmd := exec.Command(harness.RepoPath("deploy/compose/drill.sh"), scenario, "--yes", "--max-outage", harness.WaitTimeout.String(), "--max-lost", "0")
 	cmd.Env = append(os.Environ(), "COMPOSE_PROJECT_NAME="+d.project, "VEDETTE="+harness.Vedette)
 	out, err := harness.Output(d.t, cmd, 2*harness.WaitTimeout)
 	d.t.Log(out)
@@ -142,12 +204,8 @@ func newDeployment(t *testing.T) *deployment {
 	if out, err := exec.Command(harness.RepoPath("deploy/image.sh"), d.image).CombinedOutput(); err != nil {
 		t.Fatalf("image.sh: %v\n%s", err, out)
 	}
-	for _, name := range []string{"docker-compose.yml", "redis.yml", "monitoring.yml", "sentinel.conf", "cluster.yml", "node.conf"} {
-		text, err := os.ReadFile(filepath.Join(harness.RepoPath("deploy/compose"), name))
-		if err != nil {
-			t.Fatal(err)
-		}
-		text = []byte(strings.ReplaceAll(string(text), "image: vedette:latest", "image: "+d.image))
+	for _, name := range []string{"docker-compose.yml", "redis.yml", "monitoring.yml", "sentinel.conf", "redis-sentinel.conf", "cluster.yml", "node.conf"} {
+		text := []byte(strings.ReplaceAll(composeFile(t, name), "image: vedette:latest", "image: "+d.image))
 		text = regexp.MustCompile(`127\.0\.0\.1:\d+:`).ReplaceAll(text, []byte("127.0.0.1::")) // any free port
 		if err := os.WriteFile(filepath.Join(d.dir, name), text, 0o644); err != nil {
 			t.Fatal(err)
