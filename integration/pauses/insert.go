@@ -63,7 +63,7 @@ func withPauses(dir string) (map[string][]byte, error) {
 	added := map[string]string{} // file that defines pauseAt, by package name; external tests need their own
 	for path, text := range texts {
 		set := token.NewFileSet()
-		file, err := parser.ParseFile(set, path, text, parser.SkipObjectResolution)
+		file, err := parser.ParseFile(set, path, text, parser.SkipObjectResolution|parser.ParseComments)
 		if err != nil {
 			return nil, err
 		}
@@ -115,6 +115,8 @@ func pausePoints(file *ast.File) (all []token.Pos) {
 	ast.Inspect(file, func(n ast.Node) bool {
 		var list []ast.Stmt
 		switch n := n.(type) {
+		case *ast.FuncDecl:
+			return !isNosplit(n)
 		case *ast.BlockStmt:
 			list = n.List
 		case *ast.CaseClause:
@@ -131,6 +133,11 @@ func pausePoints(file *ast.File) (all []token.Pos) {
 	})
 	slices.Sort(all)
 	return all
+}
+
+// isNosplit reports whether f must not grow the stack, and so cannot pause.
+func isNosplit(f *ast.FuncDecl) bool {
+	return f.Doc != nil && slices.ContainsFunc(f.Doc.List, func(c *ast.Comment) bool { return c.Text == "//go:nosplit" })
 }
 
 // mayInteract reports whether s contains a call, send or select outside its nested blocks.

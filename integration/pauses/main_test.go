@@ -26,7 +26,9 @@ func main() {
 			println("line", line, "of", len(pauseVisits)-1, "places")
 		}
 	}
-}`} {
+}
+//go:nosplit
+func unpaused() { println() }`} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}

@@ -75,6 +75,7 @@ type epoll struct {
 
 	holdsProcessor bool // see Poller.HoldProcessor
 	busy           bool // the last wait was short
+	waits          waitAverage
 
 	pool       *ioThreadPool // nil if this epoll belongs to an I/O thread
 	canSleep   func() bool   // rechecks for work after asleep is set
@@ -170,16 +171,26 @@ func (e *epoll) epollWait(timeout time.Duration) (int, error) {
 	switch {
 	case !noThreads:
 		return e.sleep(ms)
-	case !e.holdsProcessor:
-		return unix.EpollWait(e.epfd, e.evs[:], ms)
-	case e.busy:
+	case e.holdsProcessor && e.busy:
 		n, err := e.rawWait(1)
 		e.busy = n > 0
+		e.waits.add(0)
 		return n, err
 	}
-	start := time.Now()
-	n, err := unix.EpollWait(e.epfd, e.evs[:], ms)
-	e.busy = n > 0 && time.Since(start) < time.Millisecond/2
+	return e.block(ms)
+}
+
+// block waits in the way that suits the length of the recent waits.
+func (e *epoll) block(ms int) (n int, err error) {
+	start := time.Since(e.startTime)
+	if e.waits.idle() {
+		n, err = e.releasingWait(ms)
+	} else {
+		n, err = unix.EpollWait(e.epfd, e.evs[:], ms)
+	}
+	waited := time.Since(e.startTime) - start
+	e.waits.add(waited)
+	e.busy = n > 0 && waited < time.Millisecond/2 && !e.waits.idle()
 	return n, err
 }
 
