@@ -4,6 +4,8 @@ import (
 	"net"
 	"os"
 	"time"
+
+	"github.com/vedette-ha/vedette/internal/platform/rawsock"
 )
 
 func (s *socket) detach() func() (net.Conn, error) {
@@ -17,7 +19,8 @@ func (c *fdConn) detach() func() (net.Conn, error) {
 	c.fd = -1
 	return func() (net.Conn, error) {
 		defer f.Close()
-		return net.FileConn(f)
+		nc, err := net.FileConn(f)
+		return rawsock.Wrap(nc), err
 	}
 }
 

@@ -7,6 +7,8 @@ import (
 	"runtime"
 	"syscall"
 	"time"
+
+	"github.com/vedette-ha/vedette/internal/platform/rawsock"
 )
 
 // HandshakeLimiter limits how many TLS handshakes use the CPU concurrently, so that a connection storm
@@ -32,7 +34,7 @@ var errAbandoned = errors.New("the client disconnected while it waited for the h
 // Handshake wraps nc in a [TLSTransport] and passes it to handshake, which must return the established
 // TLS connection. On Linux, a [Poller] can serve the result without extra goroutines.
 func (g *HandshakeLimiter) Handshake(nc net.Conn, handshake func(net.Conn) (net.Conn, error)) (net.Conn, error) {
-	w := &TLSTransport{Conn: nc, sem: g.sem, acceptedAt: time.Now()}
+	w := &TLSTransport{Conn: rawsock.Wrap(nc), sem: g.sem, acceptedAt: time.Now()}
 	w.sem <- struct{}{}
 	secured, err := handshake(w)
 	<-w.sem

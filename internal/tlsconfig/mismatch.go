@@ -10,6 +10,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/vedette-ha/vedette/internal/platform/rawsock"
 )
 
 // This file detects TLS mismatches. A plaintext port that receives a ClientHello just waits for a
@@ -42,7 +44,7 @@ func Connect(ctx context.Context, dial Dial, network, addr string, conf *tls.Con
 	if err != nil {
 		return nil, err
 	}
-	return secure(ctx, tls.Client(nc, conf), probeDelayWithin(ctx), func(ctx context.Context) bool {
+	return secure(ctx, tls.Client(rawsock.Wrap(nc), conf), probeDelayWithin(ctx), func(ctx context.Context) bool {
 		return acceptsPlaintext(ctx, dial, network, addr)
 	})
 }

@@ -8,6 +8,8 @@ import (
 	"net"
 	"sync"
 	"time"
+
+	"github.com/vedette-ha/vedette/internal/platform/rawsock"
 )
 
 const (
@@ -77,7 +79,7 @@ func (p *Pacer) Dialer(dial Dial, config func(addr string) *tls.Config) Dial {
 		go func() { // the caller or adopt waits for it
 			defer close(h.done)
 			defer abort()
-			h.conn, h.err = secure(detached, tls.Client(nc, config(addr)), probeDelayWithin(ctx), func(ctx context.Context) bool {
+			h.conn, h.err = secure(detached, tls.Client(rawsock.Wrap(nc), config(addr)), probeDelayWithin(ctx), func(ctx context.Context) bool {
 				return p.mayProbe(peer) && acceptsPlaintext(ctx, dial, network, addr)
 			})
 		}()

@@ -16,6 +16,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/client"
 	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/internal/info"
+	"github.com/vedette-ha/vedette/internal/platform/rawsock"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/internal/tlsconfig"
 )
@@ -278,7 +279,7 @@ func (l *Link) dial(ctx context.Context) (*client.Conn, error) {
 
 func (l *Link) dialSocket(ctx context.Context, network, addr string) (net.Conn, error) {
 	conn, err := l.env.Dial(ctx, network, addr)
-	return tuneSocket(conn), err
+	return rawsock.Wrap(conn), err
 }
 
 // maxQuickAttempts is the number of attempts without a reply after which dials spend up to a second

@@ -11,6 +11,7 @@ import (
 
 	"github.com/vedette-ha/vedette/internal/client"
 	"github.com/vedette-ha/vedette/internal/netpoll"
+	"github.com/vedette-ha/vedette/internal/platform/rawsock"
 	"github.com/vedette-ha/vedette/internal/reference/ca"
 	"github.com/vedette-ha/vedette/internal/resolver"
 	"github.com/vedette-ha/vedette/internal/tlsconfig"
@@ -99,6 +100,6 @@ func asTLSTransport(dial client.DialFunc, anonymous bool) tlsconfig.Dial {
 		if err != nil {
 			return nil, err
 		}
-		return &netpoll.TLSTransport{Conn: nc, Anonymous: anonymous}, nil
+		return &netpoll.TLSTransport{Conn: rawsock.Wrap(nc), Anonymous: anonymous}, nil
 	}
 }

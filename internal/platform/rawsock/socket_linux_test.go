@@ -1,4 +1,6 @@
-package link
+//go:build !race
+
+package rawsock
 
 import (
 	"bytes"
@@ -7,6 +9,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"os"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -28,7 +31,7 @@ func socketPair(t *testing.T) (*socket, *net.TCPConn) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { conn.Close(); peer.Close() })
-	return tuneSocket(conn).(*socket), peer.(*net.TCPConn)
+	return Wrap(conn).(*socket), peer.(*net.TCPConn)
 }
 
 // A write that exceeds the kernel's buffer is completed, while the socket also reads.
@@ -54,7 +57,7 @@ func TestSocketErrors(t *testing.T) {
 	} {
 		s, peer := socketPair(t)
 		go cause(s, peer)
-		if n, err := s.Read(make([]byte, 1)); n != 0 || !errors.Is(err, want) {
+		if n, err := s.Read(make([]byte, 1)); n != 0 || !errors.Is(err, want) || want != io.EOF && !strings.HasPrefix(err.Error(), "read tcp ") {
 			t.Errorf("Read = %d, %v, want %v", n, err, want)
 		}
 	}

@@ -1,6 +1,9 @@
-package link
+//go:build !race
+
+package rawsock
 
 import (
+	"errors"
 	"io"
 	"net"
 	"os"
@@ -10,9 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// socket is a TCP connection whose reads and writes bypass the Go scheduler's handling of system calls. They
-// never block, yet each would wake the runtime's monitor thread, and on a busy host move goroutines to
-// another thread. It allows one reader and one writer at a time.
+// socket is a TCP connection that uses raw system calls.
 type socket struct {
 	*net.TCPConn
 	raw     syscall.RawConn
@@ -29,8 +30,8 @@ type transfer struct {
 	try   func(fd uintptr) bool // the method call, bound once to avoid an allocation
 }
 
-// tuneSocket returns conn as a socket if it is a plain TCP connection.
-func tuneSocket(conn net.Conn) net.Conn {
+// Wrap returns a connection that allows one reader and one writer at a time, or conn if it is not plain TCP.
+func Wrap(conn net.Conn) net.Conn {
 	tcp, ok := conn.(*net.TCPConn)
 	if !ok {
 		return conn
@@ -43,6 +44,9 @@ func tuneSocket(conn net.Conn) net.Conn {
 	s.in.try, s.out.try = s.in.call, s.out.call
 	return s
 }
+
+// NetConn returns the underlying connection, like tls.Conn.NetConn.
+func (s *socket) NetConn() net.Conn { return s.TCPConn }
 
 // call returns false if the socket is not ready.
 func (t *transfer) call(fd uintptr) bool {
@@ -59,6 +63,9 @@ func (s *socket) transfer(op string, t *transfer, await func(func(uintptr) bool)
 	t.buf = p
 	err := await(t.try)
 	if t.buf = nil; err != nil {
+		if failed, ok := errors.AsType[*net.OpError](err); ok {
+			failed.Op = op
+		}
 		return 0, err
 	}
 	if t.errno != 0 {
