@@ -88,7 +88,7 @@ func (p *Publisher) Serve(ctx context.Context, u *acl.User, replies []byte, open
 		defer context.AfterFunc(ctx, func() { nc.Close() })()
 		s := subscription{nc: nc, out: replies, credit: heartbeat.FirstWindow, heardAt: time.Now()}
 		defer p.track(&s)()
-		for p.entitled(u) && s.send(p.Vitals) && s.wait() {
+		for p.entitled(u) && s.send(p.Vitals) && s.wait(untilNextBeat(p.Vitals.Now())) {
 		}
 	})
 }
@@ -129,10 +129,16 @@ func (s *subscription) send(v *Vitals) bool {
 	return err == nil
 }
 
+// untilNextBeat returns the time from a heartbeat to the next. It shortens the interval slightly until heartbeats
+// fall on its multiples, so that all subscriptions share one wakeup of the process.
+func untilNextBeat(uptime time.Duration) time.Duration {
+	return max(heartbeat.Interval-uptime%heartbeat.Interval, heartbeat.Interval*9/10)
+}
+
 // wait reads acknowledgements until the next heartbeat is due, and reports whether the subscription
 // continues.
-func (s *subscription) wait() bool {
-	due := time.Now().Add(heartbeat.Interval)
+func (s *subscription) wait(d time.Duration) bool {
+	due := time.Now().Add(d)
 	_ = s.nc.SetReadDeadline(due) // Read reports a closed connection
 	for total := 0; total <= maxInputBytes; {
 		n, err := s.nc.Read(s.in[:])
