@@ -77,6 +77,9 @@ func (l *serverListener) alive(ctx context.Context, r heartbeat.Report) {
 	if r.At.Sub(l.checkedAt) >= 2*heartbeat.Interval && r.At.Sub(l.aliveSince) >= patience {
 		l.checkedAt = r.At
 		for _, loop := range loopsOf(l.d.ports) {
+			if loop.clients.Load() == 0 {
+				continue
+			}
 			loop.post(func() {
 				loop.reopenUnacked(l.addr, patience)
 				loop.repeatStuckDial(l.addr, patience+r.Setup)

@@ -36,6 +36,7 @@ type port struct {
 	loops     []*eventLoop
 	clients   atomic.Int64           // those that count toward Options.MaxClients
 	selfCheck atomic.Pointer[string] // source address of the running checkReachable, which is no client
+	posted    atomic.Pointer[route]  // the last route that the loops were given
 	// stopListening closes the listeners, and returns once all accepted clients are with the event loops.
 	stopListening func()
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"maps"
+	"reflect"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -223,9 +224,14 @@ func (d *router) publish() {
 	}
 }
 
+// postRoutes passes each port its route, if that has changed. The route of a cutover is repeated, because it hides
+// the errors of a fence only for a while.
 func postRoutes(ports []*port, routes []route) {
 	for i, p := range ports {
 		r := routes[i]
+		if reflect.DeepEqual(p.posted.Swap(&r), &r) && !r.migrating {
+			continue
+		}
 		for _, l := range p.loops {
 			l.post(func() { l.setRoute(r) })
 		}
