@@ -129,6 +129,14 @@ func (r *Record) HasBegun(a Action, i bundle.Instance) bool {
 	return slices.Contains(r.Begun, begunKey(a, i))
 }
 
+func (r *Record) forgetBegun(instances []bundle.Instance, actions ...Action) {
+	for _, i := range instances {
+		for _, a := range actions {
+			r.Begun = slices.DeleteFunc(slices.Clone(r.Begun), func(key string) bool { return key == begunKey(a, i) })
+		}
+	}
+}
+
 // Begin notes in r what must outlast an interruption of a step. serial is that of the current bundles.
 func (r *Record) Begin(step Step, serial int) {
 	switch step.Action {
@@ -143,6 +151,8 @@ func (r *Record) Begin(step Step, serial int) {
 		for item := range step.Values {
 			delete(r.Values, step.Prefix+item.String())
 		}
+	case Drop: // it is not repeated once the description lacks the instances
+		r.forgetBegun(step.Instances, Form, Reshard)
 	case FailOver:
 		r.Uneven = r.Uneven || len(step.Instances) > 1
 	case Withdraw:
@@ -153,12 +163,8 @@ func (r *Record) Begin(step Step, serial int) {
 // Complete notes in r that a step has succeeded.
 func (r *Record) Complete(step Step) {
 	switch step.Action {
-	case Form, Reshard, Drop:
-		for _, i := range step.Instances {
-			r.Begun = slices.DeleteFunc(slices.Clone(r.Begun), func(key string) bool {
-				return key == begunKey(Form, i) || step.Action != Form && key == begunKey(Reshard, i)
-			})
-		}
+	case Form, Reshard:
+		r.forgetBegun(step.Instances, Form, step.Action)
 	case Spread:
 		r.Uneven = false
 	case Save, Withdraw:

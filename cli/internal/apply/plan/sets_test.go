@@ -176,11 +176,13 @@ func TestClusterUsersAreNoted(t *testing.T) {
 }
 
 func TestRemovingASetEndsItsResharding(t *testing.T) {
-	w := &world{t: t}
-	w.install(layout, nil)
-	w.record.Begin(Step{Action: Reshard, Instances: w.instancesOf("events")}, w.spec.Serial)
-	g := w.goal(strings.Replace(layout, "events:", "#", 1))
-	g.Force = true
-	w.run(g, nil)
-	w.checkReached(g)
+	for at, parts := 0, 0; at <= parts; at++ { // interrupt the removal after each of its parts
+		w := &world{t: t}
+		w.install(layout, nil)
+		w.record.Begin(Step{Action: Reshard, Instances: w.instancesOf("events")}, w.spec.Serial)
+		g := w.goal(strings.Replace(layout, "events:", "#", 1))
+		g.Force, parts = true, 0
+		w.run(g, func() bool { parts++; return parts == at })
+		w.checkReached(g)
+	}
 }
