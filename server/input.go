@@ -60,12 +60,13 @@ func (c *session) readBuffer(shared []byte) (buf []byte, fresh bool) {
 		return c.in[len(c.in):c.fetched], false
 	}
 	minFree := readSize / 4
-	if c.masterLink != nil {
-		minFree = readSize // larger reads mean fewer ACKs for the master's clients to wait on
+	if c.masterLink != nil || c.srv.aof.SyncsAlways() && !c.isBlocked() && !c.isConnecting() {
+		minFree = readSize // each read may cost an fsync and an ACK
 	}
 	// Grow by 50%, so that a command with many small arguments is not copied once per packet.
 	need := len(c.in) + max(minFree, len(c.in)/2)
-	if n := c.parser.Need(); n > len(c.in) {
+	// Only a large argument gets a buffer of its own size. A small one would limit all reads of its pipeline.
+	if n := c.parser.Need(); n > max(len(c.in), readSize) {
 		minFree, need = min(minFree, n-len(c.in)), c.preallocSize(n)
 	}
 	if cap(c.in)-len(c.in) < minFree {
