@@ -1,6 +1,7 @@
 package netpoll
 
 import (
+	"context"
 	"errors"
 	"io"
 	"net"
@@ -56,6 +57,19 @@ type TLSTransport struct {
 	acceptedAt time.Time
 	gotData    bool          // the client sent data during the handshake
 	loop       io.ReadWriter // non-blocking I/O; nil until a Poller takes over
+}
+
+type dialFunc = func(ctx context.Context, network, addr string) (net.Conn, error)
+
+// TLSTransportDialer wraps the connections of dial in a [TLSTransport].
+func TLSTransportDialer(dial dialFunc, anonymous bool) dialFunc {
+	return func(ctx context.Context, network, addr string) (net.Conn, error) {
+		nc, err := dial(ctx, network, addr)
+		if err != nil {
+			return nil, err
+		}
+		return &TLSTransport{Conn: rawsock.Wrap(nc), Anonymous: anonymous}, nil
+	}
 }
 
 // Read implements [net.Conn]. During the handshake it releases the semaphore while blocked.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/client"
+	"github.com/vedette-ha/vedette/internal/netpoll"
 	"github.com/vedette-ha/vedette/internal/platform/fscheck"
 	"github.com/vedette-ha/vedette/internal/text/conf"
 	"github.com/vedette-ha/vedette/internal/tlsconfig"
@@ -94,7 +95,7 @@ func (s sentinelPlan) start(ctx context.Context, p *process, ready func()) (node
 		if plain.TLS.Replication {
 			o.Dial = new(tlsconfig.Pacer).Dialer(dialTLSTransport, id.ClientConfig)
 			o.Secure = func(dial client.DialFunc) client.DialFunc {
-				return new(tlsconfig.Pacer).Dialer(asTLSTransport(dial, false), id.ClientConfig)
+				return new(tlsconfig.Pacer).Dialer(netpoll.TLSTransportDialer(dial, false), id.ClientConfig)
 			}
 		}
 		o.CertificateExpires = id.Expires

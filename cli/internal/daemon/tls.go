@@ -11,7 +11,6 @@ import (
 
 	"github.com/vedette-ha/vedette/internal/client"
 	"github.com/vedette-ha/vedette/internal/netpoll"
-	"github.com/vedette-ha/vedette/internal/platform/rawsock"
 	"github.com/vedette-ha/vedette/internal/reference/ca"
 	"github.com/vedette-ha/vedette/internal/resolver"
 	"github.com/vedette-ha/vedette/internal/tlsconfig"
@@ -53,7 +52,7 @@ func SecureProxyUpstream(ctx context.Context, reload func() (*tls.Config, error)
 	// A reload replaces the certificate, but neither adds nor removes one.
 	anonymous := len(o.Sentinel.TLS.Certificates) == 0 && o.Sentinel.TLS.GetClientCertificate == nil
 	o.SecureServer = func(dial client.DialFunc) client.DialFunc {
-		return new(tlsconfig.Pacer).Dialer(asTLSTransport(dial, anonymous), func(addr string) *tls.Config {
+		return new(tlsconfig.Pacer).Dialer(netpoll.TLSTransportDialer(dial, anonymous), func(addr string) *tls.Config {
 			conf := current.Load().Clone()
 			if conf.ServerName == "" {
 				conf.ServerName, _, _ = net.SplitHostPort(addr)
@@ -90,16 +89,5 @@ func dialTCP(ctx context.Context, network, addr string) (net.Conn, error) {
 
 // dialTLSTransport opens the transport of a TLS connection that a poller can serve without goroutines.
 func dialTLSTransport(ctx context.Context, network, addr string) (net.Conn, error) {
-	return asTLSTransport(dialTCP, false)(ctx, network, addr)
-}
-
-// asTLSTransport wraps the connections of dial in a [netpoll.TLSTransport].
-func asTLSTransport(dial client.DialFunc, anonymous bool) tlsconfig.Dial {
-	return func(ctx context.Context, network, addr string) (net.Conn, error) {
-		nc, err := dial(ctx, network, addr)
-		if err != nil {
-			return nil, err
-		}
-		return &netpoll.TLSTransport{Conn: rawsock.Wrap(nc), Anonymous: anonymous}, nil
-	}
+	return netpoll.TLSTransportDialer(dialTCP, false)(ctx, network, addr)
 }

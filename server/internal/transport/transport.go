@@ -12,6 +12,7 @@ import (
 
 	"github.com/vedette-ha/vedette/internal/client"
 	"github.com/vedette-ha/vedette/internal/info"
+	"github.com/vedette-ha/vedette/internal/netpoll"
 	"github.com/vedette-ha/vedette/internal/resolver"
 	"github.com/vedette-ha/vedette/internal/tlsconfig"
 	"github.com/vedette-ha/vedette/server/config"
@@ -103,9 +104,12 @@ func (t *Transport) Handshake(ctx context.Context, nc net.Conn) (net.Conn, error
 	return id.Greet(ctx, nc)
 }
 
-// DialReplication connects to a master or a replica.
+// DialReplication connects to a master or a replica. A poller can serve the connection without goroutines.
 func (t *Transport) DialReplication(ctx context.Context, network, addr string) (net.Conn, error) {
-	return t.PeerDialer(t.SecuresReplication())(ctx, network, addr)
+	if !t.SecuresReplication() {
+		return t.dialFromSource(ctx, network, addr)
+	}
+	return t.pacer.Dialer(netpoll.TLSTransportDialer(t.dialFromSource, false), t.Identity().ClientConfig)(ctx, network, addr)
 }
 
 // PeerDialer returns the dialer for other servers of the deployment, which binds to bind-source-addr.
