@@ -71,6 +71,7 @@ type appender struct {
 	skips  []skipRange // ranges to omit, ahead of the cursor
 	log    *aof.Log
 	buf    rope.Buffer
+	spare  rope.Buffer   // empty; replaces buf when a job takes that
 	since  time.Duration // when buf became non-empty, relative to server start
 	db     int           // database to SELECT before the next write, or -1
 

@@ -32,7 +32,7 @@ type result struct {
 // newWriteJob returns a job that takes ownership of t.buf and writes it.
 func (a *File) newWriteJob(t *appender, sync bool) *job {
 	j := &job{appender: t, write: t.buf, end: Place{t.cursor.Pos(), a.Inserted}, exclusive: true, sync: sync}
-	t.buf = rope.Buffer{}
+	t.buf, t.spare = t.spare, rope.Buffer{}
 	return j
 }
 
@@ -180,10 +180,8 @@ func (a *File) finishJob(r result) {
 	}
 	if j.write.Len() > 0 {
 		a.recordWritten(t, j.end, r.size)
-		if t.buf.Len() == 0 {
-			t.buf = j.write
-			t.buf.Reset()
-		}
+		t.spare = j.write
+		t.spare.Reset()
 	}
 	if j.sync && t.synced.Before(j.end) {
 		t.synced = j.end

@@ -2,8 +2,9 @@ package session
 
 import "github.com/vedette-ha/vedette/internal/rope"
 
-// maxKeptCapacity is the largest backing array that an empty Buffer keeps.
-const maxKeptCapacity = 256 << 10
+// maxKeptCapacity is the largest backing array that an empty Buffer keeps until [Session.Trim]. It has room for a
+// full window, so that a steady transfer does not allocate.
+const maxKeptCapacity = window + window/2
 
 // Buffer is a FIFO queue of bytes. The zero value is empty.
 type Buffer struct {
