@@ -193,7 +193,7 @@ func (p *planner) joinShards() {
 	for _, on := range p.members() {
 		missing := slices.DeleteFunc(p.spec.Instances(), func(i bundle.Instance) bool {
 			r := p.s.replicaSet(i)
-			return i.Shard == 0 || p.isNew(i) || !r.Responds || slices.Contains(r.Hosts, on.Name)
+			return i.Shard == 0 || r.Master == "" || !r.Responds || slices.Contains(r.Hosts, on.Name)
 		})
 		h := p.s.Hosts[on.Name]
 		if len(missing) > 0 && !on.Witness && (h.Responding > 0 || h.Configured && p.isListed(on.Name)) && p.s.FormerName(on.Name) == "" {

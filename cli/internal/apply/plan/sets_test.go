@@ -186,3 +186,17 @@ func TestRemovingASetEndsItsResharding(t *testing.T) {
 		w.checkReached(g)
 	}
 }
+
+// Otherwise a restart of another host could leave the shard with one copy.
+func TestHostJoinsAHalfFormedShard(t *testing.T) {
+	w := &world{t: t}
+	w.install(layout, nil)
+	shards := w.instancesOf("events")
+	w.record.Begin(Step{Action: Form, Instances: shards}, w.spec.Serial)
+	w.sets[shards[0]].master = "db1"
+	delete(w.sets[shards[0]].joined, "db3")
+	g := w.goal(layout)
+	if steps := runnable(g, w.observe(g), Join); len(steps) != 1 || steps[0].Host != "db3" {
+		t.Errorf("joins: %v", steps)
+	}
+}
