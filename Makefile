@@ -23,7 +23,7 @@ RACE_PACKAGES = $(GO) list ./... | grep -vE '/integration|/model(/|$$)|/(server/
 RACE = $(GO) test -pgo=off -vet=off -timeout 15m -race -cpu 1
 # make test-long applies it only to packages whose imports suggest concurrency, and to the collections whose tests
 # read snapshots concurrently. It also omits these slow packages. make nightly applies it to all.
-NIGHTLY_RACE = /(server/(search|search/vector|indexes|wasm|keyspace)|proxy/internal/session)$$
+NIGHTLY_RACE = /(server/(search|search/vector|indexes|wasm|keyspace)|proxy/internal/session|cli(/.*)?|vedettetest|sentinel/quorum|backup/internal/restore)$$
 CONCURRENT = $(GO) list -f '{{.ImportPath}} {{.Imports}} {{.TestImports}} {{.XTestImports}}' $$($(RACE_PACKAGES)) \
   | grep -E '[[ ](context|net|sync|sync/atomic|testing/synctest)[] ]|/(servertest|vedettetest)[] ]|^[^ ]*/keyspace/(dict|hash|list|zset) ' | cut -d' ' -f1
 

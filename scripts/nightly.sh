@@ -23,6 +23,7 @@ $GO test -tags failpoints -run Failpoints ./integration/sim ./server
 env $RACE "$@"
 VEDETTE_TEST_IO_THREADS=3 env $ONE_BUILD -timeout 30m -skip CostGrows $E2E
 VEDETTE_TEST_IO_THREADS=random env $ONE_BUILD -timeout 1h -skip CostGrows $E2E ./server
+env $ONE_BUILD -timeout 1h -run '^Test(Random|KilledAtAnyInstant)' $E2E -args -long -random.commands 100000 -crashes 50
 env $ONE_BUILD -timeout 4h -run TestLongMovesAreKilled ./integration/e2e/cluster -args -long -kills 200
 env $ONE_BUILD -timeout 1h -run 'TestRandomBackups|TestLong(Backup|Restore)' $E2E -args -long -backup.rounds 20 -random.seed 0
 env $ONE_BUILD -timeout 1h -run TestRandomHistories ./backup/internal/job -args -backup.histories 2000

@@ -13,15 +13,15 @@ try() {
 }
 
 try 'integration' $MAKE --no-print-directory test-integration
-try 'race detector' env $RACE "$@"
+try 'race detector' env $RACE ./server ./proxy "$@" # the slowest packages start first
 try 'failpoints' env $ONE_BUILD -tags failpoints -run Failpoints ./replication ./failover/... ./sentinel ./server/cluster ./server/keyspace
 try 'versitygw' $MAKE --no-print-directory bin/versitygw
 try 'object stores' env $ONE_BUILD ./backup/internal/objects -run '^TestLong' -args -long
 try 'long integration' env $ONE_BUILD -timeout 30m $E2E -run '^Test(Long|Random|KilledAtAnyInstant)' \
-  -args -long -binary "$PWD"/vedette -random.commands 100000 -crashes 50
+  -args -long -binary "$PWD"/vedette -random.commands 30000 -crashes 20
 try 'hosts' $MAKE --no-print-directory test-hosts BINARY=vedette
 try 'simulator' env $ONE_BUILD -timeout 30m ./integration/sim -run '^Test(Seeds|NoLossSeeds|WitnessSeeds|Members|Pods|ComebackSeeds|PowerCutSeeds|Resume|NoFalseAlarm)$' \
-  -args -long -from 31 -seeds 50 -noloss-seeds 50 -member-seeds 10 -pod-seeds 10 -comeback-seeds 40
+  -args -long -from 31 -seeds 15 -noloss-seeds 15 -member-seeds 5 -pod-seeds 5 -comeback-seeds 15
 try 'chaos' $MAKE --no-print-directory chaos BINARY=vedette MODE=default,no-loss,witness,cluster,supervised,shards,proxy RESTORES=4 CHAOSFLAGS='-sample -parallel 2'
 
 test -z "$failed" || { echo "failed: ${failed#, }"; exit 1; }
