@@ -7,7 +7,7 @@
 // with a newline. The server pauses without those, so a connection that fails in either direction falls
 // silent.
 //
-// The server's side is in server/internal/beats, and docs/reference/protocol.md specifies the protocol.
+// The server's side is in server/internal/beats, and server/DESIGN.md specifies the protocol.
 package heartbeat
 
 import "time"
