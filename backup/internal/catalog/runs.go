@@ -102,6 +102,11 @@ func (c *Catalog) Tips() (tips []*Segment) {
 	return tips
 }
 
+// UnbrokenFrom returns the offset at which the run of tip starts. tip must be an element of [Catalog.Tips].
+func (c *Catalog) UnbrokenFrom(tip *Segment) int64 {
+	return c.recorded[slices.IndexFunc(c.recorded, func(r *run) bool { return r.last() == tip })].first().Start
+}
+
 // LacksSnapshot reports whether the latest segments with the replication ID id continue no snapshot.
 // Nothing that follows them is then restorable until the next backup. gap is their [Segment.Gap].
 func (c *Catalog) LacksSnapshot(id string) (gap string, lacks bool) {

@@ -14,7 +14,6 @@ import (
 	"github.com/vedette-ha/vedette/backup/internal/catalog"
 	"github.com/vedette-ha/vedette/backup/internal/source"
 	"github.com/vedette-ha/vedette/backup/internal/stream"
-	"github.com/vedette-ha/vedette/internal/lineage"
 )
 
 const (
@@ -49,8 +48,8 @@ type follower struct {
 	// storedUntil is the end of the last stored segment. It belongs to the goroutine that stores the spool.
 	storedUntil time.Time
 
-	tips          []lineage.Dataset // how far each branch has been spooled, newest first
-	lastTime      time.Time         // of the last record
+	tips          []tip     // what has been spooled, newest first
+	lastTime      time.Time // of the last record
 	lag           lagMeter
 	checker       *stream.Checker // nil before the first connection
 	loggedBarrier time.Time
@@ -340,12 +339,12 @@ func (f *follower) spoolRecords(c *connection, master *source.State) error {
 			part.Ownership = f.layout.Ownership
 		}
 	}
-	tip, last := part.Dataset(), part.To
+	newest, last := tip{part.Dataset(), c.start}, part.To
 	if err := f.spool.Add(part, records); err != nil {
 		return err
 	}
-	f.tips = slices.DeleteFunc(f.tips, func(d lineage.Dataset) bool { return d.Chain.ID() == tip.Chain.ID() })
-	f.tips = slices.Insert(f.tips[:min(len(f.tips), maxTips-1)], 0, tip)
+	f.tips = slices.DeleteFunc(f.tips, func(t tip) bool { return t.Chain.ID() == newest.Chain.ID() && t.start == newest.start })
+	f.tips = slices.Insert(f.tips[:min(len(f.tips), maxTips-1)], 0, newest)
 	f.lastTime, c.gap = last, ""
 	f.mu.Lock()
 	f.recording, f.failure = c.chain.ID(), nil

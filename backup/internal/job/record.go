@@ -101,12 +101,13 @@ func (r *runner) newFollower(shard source.Shard) *follower {
 	if r.Source.Cluster {
 		f.log = r.Log.With().Str("shard", shard.Master).Logger()
 	}
-	for _, s := range r.current().Tips() {
+	stored := r.current()
+	for _, s := range stored.Tips() {
 		if len(f.tips) < maxTips && sameShard(s.Nodes, shard) {
 			if len(f.tips) == 0 {
 				f.lag.current = cmp.Or(s.Behind, s.To)
 			}
-			f.tips = append(f.tips, s.Dataset())
+			f.tips = append(f.tips, tip{s.Dataset(), stored.UnbrokenFrom(s)})
 		}
 	}
 	return f

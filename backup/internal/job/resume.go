@@ -11,6 +11,7 @@ import (
 type resumption struct {
 	chain  lineage.Chain
 	offset int64
+	start  int64  // of the tip that it extends or begins
 	gap    string // why it continues nothing that was recorded; empty if it does
 }
 
@@ -22,21 +23,32 @@ type offer struct {
 	restored    bool // a restore has created its replication ID
 }
 
+// tip is an unbroken recording under one replication ID, from start to the offset of its Dataset.
+type tip struct {
+	lineage.Dataset
+	start int64
+}
+
 // maxTips is how many earlier branches a stream can continue from.
 const maxTips = 16
 
 // resumeFrom returns the latest offset up to which the recorded tips hold the stream of master. After a
 // failover that may be before the end of a tip, whose remainder is then abandoned.
 // Without such an offset, recording starts anew at the master's current one.
-func resumeFrom(tips []lineage.Dataset, master offer) resumption {
+func resumeFrom(tips []tip, master offer) resumption {
 	best := resumption{offset: -1}
-	for _, tip := range tips {
-		if shared, related := lineage.Shared(tip, master.Dataset); related && shared > best.offset {
-			best = resumption{chain: master.Chain.Graft(tip.Chain).Newest(lineage.MaxBranches), offset: shared}
+	for _, t := range tips {
+		shared, related := lineage.Shared(t.Dataset, master.Dataset)
+		if !related || shared < t.start || shared <= best.offset {
+			continue
+		}
+		best = resumption{chain: master.Chain.Graft(t.Chain).Newest(lineage.MaxBranches), offset: shared, start: shared}
+		if t.Chain.ID() == master.Chain.ID() {
+			best.start = t.start
 		}
 	}
 	// A new start claims no ancestors, so that it can only ever continue a snapshot of its own.
-	fresh := resumption{chain: lineage.Root(master.Chain.ID()), offset: master.Offset}
+	fresh := resumption{chain: lineage.Root(master.Chain.ID()), offset: master.Offset, start: master.Offset}
 	switch {
 	case len(tips) == 0:
 		fresh.gap = catalog.GapStarted
