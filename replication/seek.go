@@ -2,8 +2,10 @@ package replication
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/vedette-ha/vedette/internal/lineage"
+	"github.com/vedette-ha/vedette/internal/resp"
 )
 
 // Bytes that carry no data never force a full sync. A replica rewinds over those that its master lacks, and skips
@@ -103,10 +105,34 @@ func (s *Stream) DescribeTo(replica string, isMaster bool) string {
 	if db < 0 && at == g.end {
 		db = g.db
 	}
-	if db < 0 && isMaster && len(s.chain) > 1 && at == Offset(s.chain[0].Start) {
-		db = 0 // a SELECT precedes the first write of this branch
+	beginsOwnBranch := isMaster && len(s.chain) > 1 && at == Offset(s.chain[0].Start)
+	if db < 0 && (beginsOwnBranch || s.selectsFirst(at)) {
+		db = 0 // a SELECT precedes the next write
 	}
 	return fmt.Sprintf("%s %d %d", own, at, db)
+}
+
+// maxSelectDistance is how many bytes selectsFirst searches.
+const maxSelectDistance = 64 << 10
+
+// selectsFirst reports whether the backlog from the given offset on has a SELECT before any command that uses a
+// database. Every branch begins so, but the recorded start of another server's branch may precede the true one.
+func (s *Stream) selectsFirst(from Offset) bool {
+	var rest []byte
+	for pos := from; s.active && s.ring.first <= pos && pos < s.ring.end && len(rest) < maxSelectDistance; {
+		p, _ := s.ring.at(pos)
+		rest, pos = append(rest, p[:min(len(p), maxSelectDistance)]...), pos+Offset(len(p))
+	}
+	var parser resp.Parser
+	for limits := resp.DefaultLimits(); ; {
+		args, n, err := parser.Next(rest, &limits)
+		if rest = rest[n:]; err != nil || n == 0 {
+			return false
+		}
+		if len(args) > 0 && !slices.Contains([]string{"ping", "replconf", "multi"}, lower(args[0])) {
+			return resp.Is(args[0], "SELECT")
+		}
+	}
 }
 
 // plan returns the seek with which local can continue master's stream, or nil if none is needed or possible. offer

@@ -244,3 +244,31 @@ func TestRewindIntoARestoredBacklog(t *testing.T) {
 		t.Errorf("%s: %q, want %q", kind, absent.data, next.data)
 	}
 }
+
+// A deposed master has only published in another database, and misses two failovers.
+func TestRewindToAnAncestorsForkPoint(t *testing.T) {
+	const write = "SET k v\r\n"
+	for branch, rewinds := range map[string]bool{
+		"SELECT 1\r\n" + write: true,
+		"REPLCONF GETACK *\r\n\n\nMULTI\r\nSELECT 1\r\n" + write + "EXEC\r\n": true,
+		"PING\r\n" + write + "SELECT 1\r\n":                                   false,
+	} {
+		ids := seqIDs()
+		old, master := NewStream(1<<20, ids), NewStream(1<<20, ids)
+		old.Activate()
+		old.AppendEffect(3, []byte(write))
+		master.RestoreDataset(old.Dataset(), false)
+		fork := old.Offset()
+		old.AppendMessages([]byte("SELECT 0\r\nPUBLISH c m\r\n"))
+		old.SetDB(0)
+		master.Shift()
+		master.Append([]byte(branch))
+		master.SetDB(1)
+		master.Shift()
+
+		text, offer, _ := strings.Cut(master.DescribeTo(old.Dataset().String(), true), " ")
+		if p := old.seeks.plan(old.Dataset(), lineage.Parse(text), offer); (p != nil && p.to == fork) != rewinds {
+			t.Errorf("%q: plan %+v for the offer %q", branch, p, offer)
+		}
+	}
+}
