@@ -73,7 +73,7 @@ func cmdHelp(ctx *command.Ctx) error {
 		"SEGFAULT",
 		"    Crash the server with an invalid memory access.",
 		"SET-DISABLE-DENY-SCRIPTS <0|1>",
-		"    Accepted, but has no effect: script restrictions always apply.",
+		"    With 1, let scripts call the commands that they are otherwise denied.",
 		"SET-SKIP-CHECKSUM-VALIDATION <0|1>",
 		"    With 1, skip checksum validation for RDB files and RESTORE payloads.",
 		"SLEEP <seconds>",
