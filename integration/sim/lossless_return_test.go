@@ -134,3 +134,28 @@ func TestAllServersLoad(t *testing.T) {
 		})
 	}
 }
+
+// An operator enables no-loss mode in the configuration files of an asynchronous set, which name an earlier master.
+// The servers then refuse REPLICAOF, and no term exists yet.
+func TestFirstTermAfterRestart(t *testing.T) {
+	withIdleCluster(t, 1, func(c *cluster) {
+		c.command(c.sentinels[0].addr(), "SENTINEL", "FAILOVER", "m")
+		c.await(settleTime, "switch", c.switchedFrom(c.nodes[0].addr(), c.sentinels...))
+		c.settle()
+		c.command(c.currentMaster(), "SET", "kept", 1)
+		c.settle()
+		c.extraConf += "no-loss yes\n"
+		for _, n := range c.nodes {
+			n.kill()
+		}
+		for _, n := range c.nodes {
+			n.start("anew")
+		}
+		time.Sleep(500 * time.Millisecond)
+		c.command(c.sentinels[0].addr(), "SENTINEL", "SET", "m", "no-loss", "yes")
+		c.awaitInSync(3)
+		if got := c.command(c.currentMaster(), "GET", "kept"); got != "1" {
+			t.Errorf("GET kept = %s", got)
+		}
+	})
+}

@@ -67,7 +67,10 @@ func Replication(rs *monitor.ReplicaSet, n *monitor.Server, addr info.Addr) [][]
 		host, port = "NO", "ONE"
 	}
 	slaveof := []string{s.Command("SLAVEOF"), host, port}
-	if n.Info.NoLoss.On && !s.NoLoss && rs.Agreed.Safety != nil { // n was unreachable when no-loss mode was disabled
+	missedDisabling := !s.NoLoss && rs.Agreed.Safety != nil
+	// The first term needs a master, but a server whose configuration enables the mode refuses SLAVEOF.
+	precedesFirstTerm := s.NoLoss && addr.IsZero() && n.Info.NoLoss.Term == 0
+	if n.Info.NoLoss.On && (missedDisabling || precedesFirstTerm) {
 		return [][]string{NoLossOff(rs), slaveof}
 	}
 	if master := &rs.Master.Info; !addr.IsZero() && master.Skipped > 0 && !master.Dataset.Known() && n.Info.ReplID != master.ReplID {
