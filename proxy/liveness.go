@@ -124,13 +124,15 @@ func (d *router) reopenLinks() {
 }
 
 // reopenForgotten replaces the connections to addr that have been silent for as long as a heartbeat
-// connection, whose last heartbeat arrived at lastBeat.
+// connection, whose last heartbeat arrived at lastBeat. It also replaces the unused tunnels, which pass the same
+// firewall, so that a failover does not find them dead.
 func (l *eventLoop) reopenForgotten(addr string, lastBeat time.Time) {
-	silentBy := lastBeat.Sub(l.started) + heartbeat.Interval
-	dialedBy := lastBeat.Sub(l.started) + heartbeat.SilentAfter // the new heartbeat connection has overtaken those dials
+	// The next heartbeat may have been late, or the last input read late. The new heartbeat connection has also
+	// overtaken the dials up to this time.
+	silentBy := lastBeat.Sub(l.started) + heartbeat.SilentAfter
 	l.dialer.activeFirstUntil = l.now() + activeHeadStart
 	redial := false
-	if s := l.tunnels.servers.Get(addr); s != nil && s.dial != nil && s.dial.startedAt <= dialedBy {
+	if s := l.tunnels.servers.Get(addr); s != nil && s.dial != nil && s.dial.startedAt <= silentBy {
 		s.cancelDial()
 		redial = true
 	}
@@ -140,12 +142,12 @@ func (l *eventLoop) reopenForgotten(addr string, lastBeat time.Time) {
 			heardAt = c.server.tunnel.HeardAt().Sub(l.started)
 		}
 		dialing := c.attempting && c.server.Conn == nil
-		if c.addr == addr && (c.server.Conn != nil && heardAt <= silentBy || dialing && (heardAt <= dialedBy || redial)) {
+		if c.addr == addr && ((c.server.Conn != nil || dialing) && heardAt <= silentBy || dialing && redial) {
 			l.reopen(c)
 		}
 	}
 	for t := range l.tunnels.open.All() {
-		if t.server.addr == addr && t.HeardAt().Sub(l.started) <= silentBy {
+		if (t.server.addr == addr || t.Streams() == 0) && t.HeardAt().Sub(l.started) <= silentBy {
 			l.dropTunnel(t)
 		}
 	}

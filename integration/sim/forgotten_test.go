@@ -41,6 +41,26 @@ func TestForgottenConnections(t *testing.T) {
 	}
 }
 
+// The firewall has also forgotten the unused tunnels to the replicas.
+func TestFailoverAfterForgottenConnections(t *testing.T) {
+	withProxy(t, 1, true, func(c *cluster, _ *proxyNode) {
+		a := newApplication(c, "a")
+		time.Sleep(2 * time.Second)
+		for _, n := range c.nodes {
+			c.net.Forget(clientIP, n.host.IP())
+		}
+		time.Sleep(time.Second)
+		c.command(c.sentinels[0].addr(), "SENTINEL", "FAILOVER", "m")
+		c.await(settleTime, "switch", c.switchedFrom(c.nodes[0].addr(), c.sentinels...))
+		began := time.Now()
+		a.send("I")
+		c.must(a.receive(true))
+		if pause := time.Since(began); pause >= 300*time.Millisecond {
+			t.Errorf("paused for %v", pause)
+		}
+	})
+}
+
 // Neither a busy master nor a distant one makes the proxy reconnect.
 func TestProxyKeepsSlowConnections(t *testing.T) {
 	withProxy(t, 1, true, func(c *cluster, p *proxyNode) {

@@ -212,7 +212,7 @@ func (d *Dialer) Review(addr string, r heartbeat.Report) heartbeat.Report {
 	default:
 		if !p.beating && p.abandonedAt.After(p.lastBeat) {
 			// That covers all that was silent when the route changed, even if it outlived the heartbeats.
-			r.Forgotten = p.abandonedAt.Add(-heartbeat.Interval)
+			r.Forgotten = p.abandonedAt.Add(-heartbeat.SilentAfter)
 		}
 		p.lastBeat, p.beating = r.At, true
 	}

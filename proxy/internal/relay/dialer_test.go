@@ -222,7 +222,7 @@ func TestFlappingLink(t *testing.T) {
 		lastReply := time.Now()
 		w.set(master, drops)
 		w.connect(time.Second)
-		if r := w.Review(master, heartbeat.Report{State: heartbeat.Alive, At: time.Now()}); r.Forgotten.Add(heartbeat.Interval).Before(lastReply) {
+		if r := w.Review(master, heartbeat.Report{State: heartbeat.Alive, At: time.Now()}); r.Forgotten.Add(heartbeat.SilentAfter).Before(lastReply) {
 			t.Error("a connection that was silent when the route changed stays open")
 		}
 		for range 5 {
