@@ -6,12 +6,14 @@ import (
 	"unsafe"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/vedette-ha/vedette/internal/platform/blocking"
 )
 
 // Sync implements File with fdatasync, since timestamps need not be durable.
 func (f diskFile) Sync() error {
 	for {
-		err := unix.Fdatasync(int(f.Fd()))
+		_, err := blocking.Syscall(unix.SYS_FDATASYNC, f.Fd(), 0, 0, 0)
 		if !errors.Is(err, unix.EINTR) {
 			return os.NewSyscallError("fdatasync", err)
 		}
