@@ -11,8 +11,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// tlsBufferSize is the I/O size of a TLS connection. It fits several records per system call.
-const tlsBufferSize = 64 << 10
+// tlsBufferSize is the I/O size of a TLS connection. One system call fits all that a congested tunnel has to send.
+const tlsBufferSize = 128 << 10
+
+// minTLSRead is the least ciphertext that is requested from the socket. Beyond that, a read takes only what its
+// caller has room for, because the rest would have to be copied.
+const minTLSRead = 16 << 10
 
 // tlsConn is a non-blocking TLS connection. A request needs no goroutine switch, and an idle connection
 // holds no goroutine and none of our buffers.
@@ -97,7 +101,7 @@ func (c *tlsConn) Read(p []byte) (int, error) {
 		if e.tlsReadBuf == nil {
 			e.tlsReadBuf = make([]byte, tlsBufferSize)
 		}
-		n, err := c.fdConn.Read(e.tlsReadBuf)
+		n, err := c.fdConn.Read(e.tlsReadBuf[:min(max(len(p), minTLSRead), tlsBufferSize)])
 		if err != nil && !errors.Is(err, ErrAgain) {
 			readErr = err
 		}

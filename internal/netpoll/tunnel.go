@@ -12,7 +12,7 @@ import (
 
 const (
 	// tunnelReadSize is the size of one read from a tunnel, and maxTunnelReads their number per Wait.
-	tunnelReadSize, maxTunnelReads = 64 << 10, 16
+	tunnelReadSize, maxTunnelReads = 128 << 10, 4
 	// maxUnsentBytes limits what the kernel queues for a tunnel, beyond the bytes in flight. The streams take
 	// turns only above the socket, so a long queue would let a large value delay all other clients.
 	maxUnsentBytes = 128 << 10

@@ -18,7 +18,9 @@ func (q *queue) compact(n int) {
 }
 
 func (q *queue) append(p []byte) {
-	q.compact(len(p))
+	if q.compact(len(p)); len(p) > cap(q.buf)-len(q.buf) { // append would grow by only a quarter
+		q.buf, q.start = append(make([]byte, 0, 2*q.len()+len(p)), q.bytes()...), 0
+	}
 	q.buf = append(q.buf, p...)
 }
 
@@ -28,8 +30,14 @@ func (q *queue) discard(n int) {
 	}
 }
 
-// maxSpareBytes limits the total capacity of a tunnel's spare buffers.
-const maxSpareBytes = 1 << 20
+// maxSpareBytes limits the total capacity of a tunnel's spare buffers. A server may have a tunnel from each of
+// many proxies, but a proxy has few.
+func (s Side) maxSpareBytes() int {
+	if s == Proxy {
+		return maxWindow
+	}
+	return 1 << 20
+}
 
 // spares holds the buffers of streams that have no unread input, so that idle streams need none.
 type spares struct {
@@ -45,8 +53,8 @@ func (s *spares) take() (buf []byte) {
 	return buf
 }
 
-func (s *spares) put(buf []byte) {
-	if buf != nil && s.bytes+cap(buf) <= maxSpareBytes {
+func (s *spares) put(buf []byte, limit int) {
+	if buf != nil && s.bytes+cap(buf) <= limit {
 		s.bufs, s.bytes = append(s.bufs, buf[:0]), s.bytes+cap(buf)
 	}
 }

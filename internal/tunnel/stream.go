@@ -100,7 +100,7 @@ func (s *Stream) setGrowth(n int) { s.mux.growth, s.growth = s.mux.growth+n-s.gr
 
 func (s *Stream) discardInput() {
 	s.mux.unread -= s.in.len()
-	s.mux.spares.put(s.in.buf)
+	s.mux.spares.put(s.in.buf, s.mux.side.maxSpareBytes())
 	s.in = queue{}
 }
 
