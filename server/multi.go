@@ -21,6 +21,37 @@ type transaction struct {
 
 	selects bool // a SELECT is queued
 	db      int  // database of the last queued SELECT
+
+	arena argumentArena // empty unless the transaction is reused
+}
+
+// argumentArena holds copies of arguments in memory that never grows.
+type argumentArena struct {
+	args  [][]byte
+	bytes []byte
+}
+
+// An arena has room for the writes that share one receipt.
+const arenaArguments, arenaBytes = 4 << 10, 2 * maxSharedReceiptBytes
+
+// copy is like [command.CopyArgs], which it calls if it has no room.
+func (a *argumentArena) copy(args [][]byte) [][]byte {
+	if len(args) > cap(a.args)-len(a.args) || argumentBytes(args) > cap(a.bytes)-len(a.bytes) {
+		return command.CopyArgs(args)
+	}
+	for _, arg := range args {
+		a.bytes = append(a.bytes, arg...)
+		a.args = append(a.args, slices.Clip(a.bytes[len(a.bytes)-len(arg):]))
+	}
+	return slices.Clip(a.args[len(a.args)-len(args):])
+}
+
+// reset empties an executed transaction for reuse.
+func (t *transaction) reset() {
+	if clear(t.cmds); cap(t.cmds) > arenaArguments {
+		t.cmds = nil
+	}
+	*t = transaction{cmds: t.cmds[:0], arena: argumentArena{slices.Grow(t.arena.args[:0], arenaArguments), slices.Grow(t.arena.bytes[:0], arenaBytes)}}
 }
 
 type queued struct {
@@ -55,7 +86,11 @@ func cmdMulti(ctx *command.Ctx) error {
 	if c.multi != nil {
 		return resp.Errorf("ERR MULTI calls can not be nested")
 	}
-	c.multi = &transaction{}
+	if reused := &c.srv.reused; c.class == classMaster && reused.masterTransaction != nil {
+		c.multi, reused.masterTransaction = reused.masterTransaction, nil
+	} else {
+		c.multi = &transaction{}
+	}
 	ctx.Out.Status("OK")
 	return nil
 }
@@ -71,7 +106,7 @@ func (c *session) queue(cmd *command.Command, args [][]byte) {
 	if input := c.ctx.Given; input != nil {
 		c.multi.cmds = append(c.multi.cmds, queued{cmd, slices.Clone(args), input})
 	} else {
-		c.multi.cmds = append(c.multi.cmds, queued{cmd, command.CopyArgs(args), nil})
+		c.multi.cmds = append(c.multi.cmds, queued{cmd, c.multi.arena.copy(args), nil})
 	}
 	for _, a := range args {
 		c.multi.bytes += len(a)
@@ -133,6 +168,10 @@ func cmdExec(ctx *command.Ctx) error {
 	s.execAll(c, tx)
 	if s.cluster != nil {
 		s.cluster.Executed(ctx, mark)
+	}
+	if c.class == classMaster {
+		tx.reset()
+		s.reused.masterTransaction = tx
 	}
 	return nil
 }

@@ -192,7 +192,7 @@ type Server struct {
 	scratch    []byte // Ctx.Scratch of the current command
 	spareOut   replies.Spares
 	pushOut    resp.Writer
-	aclKeys    []acl.Key // scratch for ACL checks
+	reused     reusedMemory
 
 	// Dataset, persistence and replication.
 	space      *keyspace.Space
@@ -298,7 +298,7 @@ func (s *Server) initComponents(o *Options) {
 	s.tracker = invalidation.New(s.cfg, &s.sessions.Map)
 	s.changeLog = changelog.New(s.cfg, &s.log, &s.loop)
 	s.paused = pauses.New(&s.loop, s.pauseEnded)
-	s.proxies = proxied.New(proxyHost{s}, s.cfg, &s.loop)
+	s.proxies = proxied.New(proxyHost{s}, s.cfg, &s.loop, &s.spareOut)
 	s.space = keyspace.New(s.keyspaceOptions())
 	s.loads = loading.New(loadHost{s}, &s.log, &s.loop, s.space)
 	s.keyWaits = blocking.NewKeys(&s.loop, s.space, s.loads.Active)
@@ -402,4 +402,11 @@ func (s *Server) cleanup() {
 	s.migrate.Close()
 	s.transport.Close()
 	s.loop.Poller.Close()
+}
+
+// reusedMemory is kept between commands, so that they need not allocate.
+type reusedMemory struct {
+	aclKeys []acl.Key
+	// masterTransaction is the last one of the master link, which gets a transaction for each write through a proxy.
+	masterTransaction *transaction
 }

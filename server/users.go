@@ -84,12 +84,15 @@ func (c *session) limited() bool { return !c.user.Unlimited() && c.class != clas
 // aclDenial checks a command in database db against the user's permissions and returns the denial, if
 // any.
 func (c *session) aclDenial(cmd *command.Command, args [][]byte, db int) acl.Denial {
+	if cmd.Added == nil && c.user.AllowsAnyArguments(cmd.ID) {
+		return acl.Denial{}
+	}
 	s := c.srv
-	r := cmd.ACLRequest(args, s.aclKeys[:0])
+	r := cmd.ACLRequest(args, s.reused.aclKeys[:0])
 	cmd.AddDatabases(&r, db)
 	d := c.user.Check(&r)
 	clear(r.Keys)
-	s.aclKeys = r.Keys[:0]
+	s.reused.aclKeys = r.Keys[:0]
 	return d
 }
 

@@ -280,6 +280,23 @@ func drawRule(t *rapid.T) string {
 	return rapid.SampledFrom(words).Draw(t, "rule")
 }
 
+func TestAllowsAnyArgumentsAgreesWithCheck(t *testing.T) {
+	table := testTable()
+	for rule, want := range map[string]bool{
+		"-set": true, "(+get ~b)": true, "-get": false, "-get +get|a": false, "resetkeys %W~*": false, "resetchannels": false, "db=0": false,
+	} {
+		u, err := New(table).Set("u", append([]string{"+@all", "~*", "&*"}, strings.Fields(rule)...))
+		if err != nil {
+			t.Fatal(err)
+		}
+		r := request(table, "get r:a c:a")
+		r.Databases[0].Index, r.NumDatabases = 1, 1
+		if got, d := u.AllowsAnyArguments(r.ID), u.Check(r); got != want || got != (d.Reason == Allowed) {
+			t.Errorf("%s: %t, and the denial is %v", rule, got, d)
+		}
+	}
+}
+
 // Saving and reloading a user preserves its rules and permissions.
 func TestListRoundTrip(t *testing.T) {
 	table := testTable()

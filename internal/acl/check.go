@@ -125,6 +125,12 @@ func (u *User) Check(r *Request) Denial {
 	return denied
 }
 
+// AllowsAnyArguments reports whether Check would allow the built-in command id for all keys, channels and databases.
+func (u *User) AllowsAnyArguments(id int) bool {
+	s := u.p.Load().root
+	return s.allKeys && s.allChannels && !s.databases.restricted && (s.allCommands || s.has(id))
+}
+
 // check tests r against one selector. pos is the 1-based index of the denied key or channel.
 func (s *selector) check(c *Commands, r *Request) (d Denial, pos int) {
 	if !s.allCommands && !s.allowsCommand(c, r) {

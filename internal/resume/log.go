@@ -1,9 +1,6 @@
 package resume
 
-import (
-	"bytes"
-	"encoding/binary"
-)
+import "encoding/binary"
 
 const (
 	// MaxReplyBytes is the size of the largest reply that is recorded.
@@ -16,12 +13,42 @@ const (
 	maxSizeHint = 16 << 10
 )
 
+// A Pool recycles buffers. A new one costs more than the copy into it.
+type Pool interface {
+	// Large returns an empty buffer with a capacity of at least n, or nil.
+	Large(n int) []byte
+	Put(buf []byte) (kept bool)
+}
+
 // Log holds the replies to a range of consecutive requests. The zero value is empty and starts at 0.
 type Log struct {
 	first, next uint64 // the log holds the replies to the requests in [first, next)
 	buf         []byte // buf[start:] holds the replies, each preceded by its length as a uvarint
 	start       int
-	sizeHint    int // size of the last buffer that was released; the next pipeline probably needs as much
+	sizeHint    int  // size of the last buffer that was released; the next pipeline probably needs as much
+	pool        Pool // may be nil
+}
+
+// allocate returns an empty buffer with a capacity of at least n.
+func (l *Log) allocate(n int) []byte {
+	if l.pool != nil && n > maxIdleCapacity {
+		if buf := l.pool.Large(n); buf != nil {
+			return buf
+		}
+	}
+	return make([]byte, 0, n)
+}
+
+func (l *Log) free(buf []byte) {
+	if l.pool != nil && cap(buf) > maxIdleCapacity {
+		l.pool.Put(buf)
+	}
+}
+
+// replace makes buf, which holds all replies, the log's buffer.
+func (l *Log) replace(buf []byte) {
+	l.free(l.buf)
+	l.buf, l.start = buf, 0
 }
 
 // Next returns the number of the first request that has no reply yet.
@@ -33,7 +60,8 @@ func (l *Log) Memory() int { return cap(l.buf) }
 // Reset empties the log and makes it continue with request n.
 func (l *Log) Reset(n uint64) {
 	if cap(l.buf) > maxIdleCapacity {
-		l.buf, l.sizeHint = nil, min(len(l.buf), maxSizeHint)
+		l.sizeHint = min(len(l.buf), maxSizeHint)
+		l.replace(nil)
 	}
 	l.first, l.next, l.buf, l.start = n, n, l.buf[:0], 0
 }
@@ -44,8 +72,8 @@ func (l *Log) Add(reply []byte) {
 		l.AddMissing()
 		return
 	}
-	if l.buf == nil {
-		l.buf = make([]byte, 0, l.sizeHint)
+	if n, kept := binary.MaxVarintLen32+len(reply), l.encoded(); n > cap(l.buf)-len(l.buf) {
+		l.replace(append(l.allocate(max(len(kept)+len(kept)/2+n, l.sizeHint)), kept...))
 	}
 	l.buf = append(binary.AppendUvarint(l.buf, uint64(len(reply))), reply...)
 	l.next++
@@ -72,7 +100,7 @@ func (l *Log) Trim(n uint64) {
 		l.start = len(l.buf) - len(rest)
 	}
 	if rest := l.encoded(); cap(l.buf) > maxIdleCapacity && len(rest) < cap(l.buf)/4 {
-		l.buf, l.start = bytes.Clone(rest), 0
+		l.replace(append(l.allocate(len(rest)), rest...))
 	} else if l.start > len(l.buf)/2 {
 		l.buf, l.start = append(l.buf[:0], l.encoded()...), 0
 	}

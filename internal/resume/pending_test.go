@@ -6,11 +6,27 @@ import (
 	"testing"
 )
 
+// scribblingPool overwrites the buffers that it gets, so that any later use of them shows.
+type scribblingPool struct{ last []byte }
+
+func (p *scribblingPool) Large(n int) (buf []byte) {
+	if cap(p.last) >= n {
+		buf, p.last = p.last, nil
+	}
+	return buf
+}
+
+func (p *scribblingPool) Put(buf []byte) bool {
+	clear(buf[:cap(buf)])
+	p.last = buf[:0]
+	return true
+}
+
 // Whichever replies are shared, a Pending holds the same as a Log that copies them all.
 func TestPendingMatchesLog(t *testing.T) {
 	rng, data := rand.New(rand.NewPCG(1, 1)), make([]byte, MaxReplyBytes+1)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(data[:1000])
-	var p Pending
+	p := NewPending(new(scribblingPool))
 	var want Log
 	for step := range 20_000 {
 		reply := data[rng.IntN(500):][:rng.IntN(300)]
@@ -35,6 +51,9 @@ func TestPendingMatchesLog(t *testing.T) {
 				t.Fatalf("step %d: the logs differ", step)
 			}
 		}
+	}
+	if p.Reset(0); p.Memory() > maxIdleCapacity {
+		t.Errorf("an empty log counts %d bytes", p.Memory())
 	}
 }
 

@@ -45,6 +45,7 @@ type Sessions struct {
 	host Host
 	cfg  *config.Config
 	loop *loop.Loop
+	pool resume.Pool
 
 	used     bool // see InUse
 	table    resume.Table
@@ -74,8 +75,8 @@ var (
 )
 
 // New returns a Sessions with an empty table.
-func New(host Host, cfg *config.Config, l *loop.Loop) *Sessions {
-	return &Sessions{host: host, cfg: cfg, loop: l}
+func New(host Host, cfg *config.Config, l *loop.Loop, pool resume.Pool) *Sessions {
+	return &Sessions{host: host, cfg: cfg, loop: l, pool: pool}
 }
 
 // Attach makes conn the only connection of a session, so that requests still in flight on the previous
@@ -101,7 +102,7 @@ func (p *Sessions) Attach(conn Conn, id resume.ID, generation int64) (*Session, 
 	if p.attached == nil {
 		p.attached, p.terminated = map[resume.ID]*Session{}, map[resume.ID]time.Duration{}
 	}
-	r := &Session{conn: conn, id: id, generation: generation}
+	r := &Session{conn: conn, id: id, generation: generation, unrecorded: resume.NewPending(p.pool)}
 	p.attached[id] = r
 	return r, nil
 }

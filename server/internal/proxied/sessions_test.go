@@ -27,7 +27,7 @@ func (c *conn) RunsScript() bool { return c.script }
 func (c *conn) Close()           { c.closed = true }
 
 func newSessions(m *master) *Sessions {
-	return New(m, new(config.Config), &loop.Loop{TurnMono: time.Second})
+	return New(m, new(config.Config), &loop.Loop{TurnMono: time.Second}, nil)
 }
 
 func attach(t *testing.T, p *Sessions, c *conn, generation int64) *Session {
