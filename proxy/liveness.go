@@ -202,7 +202,10 @@ func (l *eventLoop) abandon(t *upstreamTunnel) {
 	}
 }
 
-func (c *conn) reopensCheaply() bool { return !c.raw && !c.session.Subscribed() && c.session.CanMove() }
+// reopensCheaply reports whether c loses nothing by reconnecting. A subscriber that is still resuming does not.
+func (c *conn) reopensCheaply() bool {
+	return c.waiting || !c.raw && !c.session.Subscribed() && c.session.CanMove()
+}
 
 func (l *eventLoop) reopen(c *conn) {
 	l.sampledLog.Warn().Str("server", c.addr).Msg("Reopening a silent connection to a data server that is reachable: a firewall may have forgotten it")

@@ -247,6 +247,26 @@ func TestASilentTunnelIsReplaced(t *testing.T) {
 	})
 }
 
+// A subscriber that tries to resume in a dead tunnel leaves it with the other clients.
+func TestAResumingSubscriberLeavesASilentTunnel(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var u upstreams
+		s := startProxiedSet(t, func(o *proxy.Options) { u.record(o); o.Threads = 1 })
+		clients := s.clients(mainPort, 2)
+		clients[0]("SUBSCRIBE", "news")
+		for _, c := range u.tunnels() {
+			c.silent.Store(c.RemoteAddr().String() != s.Master().Addr())
+		}
+		s.connect(s.Dial, s.Sentinels[1].Addr())("SENTINEL", "FAILOVER", s.Name)
+		time.Sleep(150 * time.Millisecond)
+		clients[1]("INCR", "n")
+		began := time.Now()
+		if clients[0]("PING"); time.Since(began) > 500*time.Millisecond {
+			t.Errorf("the subscriber resumed %v after the writer", time.Since(began))
+		}
+	})
+}
+
 // If the server's TCP stack has acknowledged every request, only a ping can show that a tunnel is forgotten.
 func TestAnAwaitedTunnelIsPingedEarly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
