@@ -225,6 +225,8 @@ func (n *Node) updateProposal(now time.Time) {
 			reason = "disconnected"
 			if n.replicaByCopyID(m.ID) != nil {
 				reason = "silent"
+			}
+			if reason == "silent" || k.losses[m.ID].isLossy() { // a replica reopens a lossy link itself
 				k.backOff(m.ID, now)
 			}
 			continue

@@ -117,6 +117,28 @@ func TestLossyReplicaStaysOut(t *testing.T) {
 	}
 }
 
+// A master that may continue alone keeps trying for a second copy, but ever less often.
+func TestLossyLastReplicaBacksOff(t *testing.T) {
+	w := newActiveMaster(t, 0)
+	w.noLoss.losses = map[string]*linkLoss{"bb": {lossy: true}}
+	r, joins := w.connectSyncedReplica(3, "bb"), 0
+	for began := w.now; w.now.Sub(began) < time.Minute; {
+		if w.ackTo(r, w.write(100*time.Millisecond)); w.proposedSet() == "" {
+			continue
+		}
+		joins++
+		w.commitProposal(2*joins, 0)
+		w.Disconnected(r, w.now)
+		w.write(time.Millisecond)
+		w.proposedSet()
+		w.commitProposal(2*joins+1, 0)
+		r = w.connectSyncedReplica(3, "bb")
+	}
+	if joins < 3 || joins > 7 {
+		t.Errorf("it joined %d times in a minute", joins)
+	}
+}
+
 // On a slow link, a full socket accepts nothing for a long time although TCP delivers. Bytes that follow the
 // large command are no progress, because the kernel of a frozen replica accepts them too.
 func TestDeliveryIsProgressOnLargeCommand(t *testing.T) {
