@@ -160,6 +160,10 @@ func masterFaults() []faultCase {
 			i := &f.Master.Info
 			i.MemoryMax, i.MemoryCounted = 100*mb, 100*mb
 		}, kind: KindMemoryFull, cause: "The master 10.0.0.1:6379 has reached maxmemory (100 MB)", advice: "vedette cli -h 10.0.0.1 -p 6379 CONFIG SET maxmemory 151mb"},
+		{name: "a client's output fills maxmemory", edit: func(f *topology.Set) {
+			i := &f.Master.Info
+			i.MemoryMax, i.MemoryCounted, i.MemoryClients = 32*mb, 40*mb, 21*mb
+		}, kind: KindMemoryFull, cause: "The master 10.0.0.1:6379 has reached maxmemory (32 MB), and the buffers of its clients take 21 MB", advice: "CLIENT LIST"},
 		{name: "volatile policy without volatile keys", edit: func(f *topology.Set) {
 			i := &f.Master.Info
 			i.MemoryMax, i.MemoryCounted, i.Policy = 100*mb, 100*mb, "volatile-lru"

@@ -13,11 +13,15 @@ func (ck *checker) checkMemory(s *topology.Server, subject string) {
 	i := &s.Info
 	// Only the allkeys-* policies evict keys without a TTL.
 	evicts := len(i.Policy) > 7 && i.Policy[:7] == "allkeys" || i.Policy != "noeviction" && i.Policy != "" && i.VolatileKeys > 0
+	full := i.MemoryMax > 0 && !evicts && i.Policy != "" && i.MemoryCounted >= i.MemoryMax*99/100
 	switch {
 	// A replica ignores maxmemory until it is promoted.
 	case i.Role == info.RoleSlave && i.MemoryMax > 0 && i.MemoryCounted >= i.MemoryMax:
 		ck.checkReplicaMaxmemory(s, subject, evicts)
-	case i.MemoryMax > 0 && !evicts && i.Policy != "" && i.MemoryCounted >= i.MemoryMax*99/100:
+	case full && i.MemoryClients >= i.MemoryMax/4:
+		ck.report(KindMemoryFull, s.Addr, fmt.Sprintf("%s has reached maxmemory (%s), and the buffers of its clients take %s.", subject, human.Size(i.MemoryMax), human.Size(i.MemoryClients))).
+			impact("Writes fail with OOM.").advise("Disconnect the client with the largest tot-mem, or set maxmemory-clients. To find that client", query(s.Addr, "CLIENT LIST"))
+	case full:
 		reason := "maxmemory-policy " + i.Policy + " prevents eviction"
 		if i.Policy != "noeviction" {
 			reason = "no key has a TTL, so maxmemory-policy " + i.Policy + " cannot evict any"

@@ -109,6 +109,7 @@ type Server struct {
 	// Memory, in bytes.
 	Memory        int64  // used_memory
 	MemoryMax     int64  // maxmemory
+	MemoryClients int64  // the part of Memory in the buffers of clients
 	MemoryCounted int64  // the part of Memory that counts toward maxmemory
 	MemoryDataset int64  `json:"-"` // used_memory_dataset
 	MemoryProcess int64  // used_memory_rss

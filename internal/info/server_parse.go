@@ -269,6 +269,8 @@ func (p *serverParser) resources(f Field) {
 		p.MemoryMax = count(value)
 	case "mem_not_counted_for_evict":
 		p.notCounted = count(value)
+	case "mem_clients_normal":
+		p.MemoryClients = count(value)
 	case "used_memory_dataset":
 		p.MemoryDataset = count(value)
 	case "used_memory_rss":
