@@ -176,7 +176,8 @@ func (j *Judge) incumbent() Verdict {
 		return LoadsTooLong
 	case j.loadsWithTheOthers(): // it reports its copy ID only after the load
 		return Eligible
-	case j.LacksAckedWrites(j.Master) && !j.IsOperatorRestore():
+	// INFO from before the switch may show the copy ID that it had before a full sync.
+	case j.LacksAckedWrites(j.Master) && !j.IsOperatorRestore() && !j.Master.InfoSentAt.Before(j.MasterChangedAt):
 		return LacksAckedWrites
 	case j.staleInCycle():
 		return Behind

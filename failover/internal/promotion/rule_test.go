@@ -134,6 +134,9 @@ func TestVerdictsAgreeOnAckedWrites(t *testing.T) {
 		if got := j.Replica(n, Request{Wanted: state.Wanted{AcceptLoss: true}}); got != Eligible {
 			t.Errorf("copy %s, accepting loss: %q", id, got)
 		}
+		if j.MasterChangedAt = baseTime.Add(time.Millisecond); j.MustReplaceMaster() {
+			t.Errorf("copy %s: INFO from before the switch deposes the new master", id)
+		}
 	}
 }
 
