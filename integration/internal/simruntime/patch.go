@@ -38,6 +38,8 @@ func edits() []edit {
 		{"time.go", "t.rand = cheaprand()", "t.rand = uint32(rand())"},
 		// Decisions by real time: preemption, handoff during system calls, and starving mutexes.
 		prepend("proc.go", "func retake(now int64) uint32 {", "if "+active+" == 1 { return 0 }"),
+		prepend("proc.go", "func entersyscallblock() {",
+			"if getg().bubble != nil { fp := getcallerfp(); reentersyscall(sys.GetCallerPC(), sys.GetCallerSP(), fp); return }"),
 		prepend("sema.go", "func internal_sync_nanotime() int64 {", "if "+active+" == 1 { return 1 }"),
 		// Without garbage collection all memory is fresh, and huge pages save most of the page faults.
 		{"mem.go", "sysMapOS(v, n, vmaName)", "sysMapOS(v, n, vmaName); sysHugePageOS(v, n)"},
@@ -64,11 +66,14 @@ func writeOverlay(source, dir string) (overlay, trimpath string, err error) {
 		}
 		texts[e.file] = strings.Replace(texts[e.file], e.old, e.new, 1)
 	}
-	replace := map[string]string{}
+	replace, original := map[string]string{}, "$GOROOT/src/runtime"
+	if buildSetting("-trimpath") == "true" {
+		original, trimpath = "runtime", source+"=>runtime;"
+	}
 	for _, file := range slices.Sorted(maps.Keys(texts)) {
 		edited := filepath.Join(dir, file+".txt") // .txt, so that ./... ignores it
 		replace[filepath.Join(source, file)] = edited
-		trimpath += edited + "=>$GOROOT/src/runtime/" + file + ";"
+		trimpath += edited + "=>" + original + "/" + file + ";"
 		if err := writeShared(edited, []byte(texts[file])); err != nil {
 			return "", "", err
 		}
