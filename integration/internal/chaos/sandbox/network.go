@@ -125,19 +125,24 @@ func (n *Network) Forget(links []Link) (heal func() error, err error) {
 			owner[c.local.Addr()] = i
 		}
 	}
+	flow := func(from, to netip.AddrPort) string {
+		return fmt.Sprintf("%v . %d . %v . %d", from.Addr(), from.Port(), to.Addr(), to.Port())
+	}
 	var elements []string
 	for from, list := range open {
 		for _, c := range list {
 			to, known := owner[c.remote.Addr()]
 			if known && !c.remote.Addr().IsLoopback() && (slices.Contains(links, Link{from, to}) || slices.Contains(links, Link{to, from})) {
-				elements = append(elements, fmt.Sprintf("%v . %d . %v . %d", c.local.Addr(), c.local.Port(), c.remote.Addr(), c.remote.Port()))
+				// A connection that opened during the listing appears at only one of its ends.
+				elements = append(elements, flow(c.local, c.remote), flow(c.remote, c.local))
 			}
 		}
 	}
 	if elements == nil {
 		return n.filter(nil)
 	}
-	return n.filter([]string{"ip saddr . tcp sport . ip daddr . tcp dport { " + strings.Join(elements, ", ") + " } drop"})
+	slices.Sort(elements)
+	return n.filter([]string{"ip saddr . tcp sport . ip daddr . tcp dport { " + strings.Join(slices.Compact(elements), ", ") + " } drop"})
 }
 
 // filter applies nftables rules to the traffic between hosts until heal is called.
