@@ -142,6 +142,10 @@ func TestFalseVerdictsDoubleTheWait(t *testing.T) {
 	if got := b.m.watch("m").SilentWait(); got != 5*time.Second {
 		t.Errorf("the wait has become %v", got)
 	}
+	b.step(Quorum{At: b.now, Formed: true, PreDetection: true})
+	if d := b.m.Facts(b.now, "m").Detection; d.FalseVerdicts != 4 {
+		t.Errorf("while fast detection is suspended: %+v", d)
+	}
 }
 
 // With many masters, the heartbeats of healthy servers must not cause work.

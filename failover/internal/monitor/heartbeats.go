@@ -279,9 +279,9 @@ func (rs *ReplicaSet) Detection() topology.Detection {
 	if d.Mode == "" {
 		return d
 	}
-	d.SilentWait = s.DownAfter
+	d.SilentWait, d.FalseVerdicts = s.DownAfter, rs.falseVerdicts.recent(rs.Now())
 	if d.Fallback = rs.whyNoSilentVerdict(); d.Fallback == "" {
-		d.SilentWait, d.FalseVerdicts = rs.SilentWait(), rs.falseVerdicts.recent(rs.Now())
+		d.SilentWait = rs.SilentWait()
 		d.LinkBackoff = rs.linkBackoff.left(rs.Now()).Round(time.Second)
 	}
 	return d
