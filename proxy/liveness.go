@@ -202,7 +202,7 @@ func (l *eventLoop) abandon(t *upstreamTunnel) {
 	}
 }
 
-// reopensCheaply reports whether c loses nothing by reconnecting. A subscriber that is still resuming does not.
+// reopensCheaply reports whether c loses nothing by reconnecting. That includes a subscriber that is still resuming.
 func (c *conn) reopensCheaply() bool {
 	return c.waiting || !c.raw && !c.session.Subscribed() && c.session.CanMove()
 }
