@@ -195,6 +195,47 @@ func TestDrainedFailoverIsBrief(t *testing.T) {
 	})
 }
 
+// pollCounter counts the polls that a proxy sends to a sentinel.
+type pollCounter struct {
+	net.Conn
+	polls *atomic.Int32
+}
+
+func (c pollCounter) Write(p []byte) (int, error) {
+	c.polls.Add(int32(strings.Count(string(p), "GET-MASTER-ADDR-BY-NAME")))
+	return c.Conn.Write(p)
+}
+
+// A drain that waits for a request needs the proxy's progress every millisecond, but not whole polls.
+func TestDrainProgressNeedsNoPolls(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var polls atomic.Int32
+		s := startProxiedSet(t, func(o *proxy.Options) {
+			dial := o.Sentinel.Dial
+			o.Sentinel.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
+				nc, err := dial(ctx, network, addr)
+				if err != nil {
+					return nil, err
+				}
+				return pollCounter{nc, &polls}, nil
+			}
+		})
+		do, old := s.connect(s.host.Dial, "10.9.0.1:6380"), s.Master()
+		do("SET", "k", "v")
+		s.connect(s.Dial, old.Addr())("CLIENT", "PAUSE", 120, "WRITE")
+		var writing sync.WaitGroup
+		writing.Go(func() { do("SET", "k", "w") })
+		synctest.Wait()
+		polls.Store(0)
+		s.connect(s.Dial, s.Sentinels[1].Addr())("SENTINEL", "FAILOVER", s.Name)
+		writing.Wait()
+		drained := time.Now()
+		if do("PING"); polls.Load() > 20 || time.Since(drained) > 25*time.Millisecond || s.Master() == old {
+			t.Errorf("after %d polls and %v more, the master is %s", polls.Load(), time.Since(drained), s.Master().Addr())
+		}
+	})
+}
+
 // laggingConn delivers what it reads late.
 type laggingConn struct{ net.Conn }
 

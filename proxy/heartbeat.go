@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	// drainPollInterval replaces pollInterval while the proxy holds new requests for a planned
+	// drainPollInterval is the time between heartbeats while the proxy holds new requests for a planned
 	// failover.
 	drainPollInterval = time.Millisecond
 	// drainedPollInterval applies once the proxy has no more progress to report. The sentinel publishes the
@@ -28,6 +28,22 @@ const (
 	// leaveTimeout is how long an unresponsive sentinel may delay the proxy's exit.
 	leaveTimeout = 250 * time.Millisecond
 )
+
+// registers reports whether the link sends heartbeats now.
+func (l *sentinelLink) registers() bool {
+	return !l.borrows && time.Since(l.rejectedAt) >= heartbeatRetryInterval && (l.d.migration.serves(l.d) || l.owesLeave)
+}
+
+// takeOrder handles the reply to a heartbeat.
+func (l *sentinelLink) takeOrder(reply resp.Value) proxymsg.DrainOrder {
+	order := l.parseOrder(reply)
+	l.setRegistered(reply.Err() == nil && !l.sent.Leaving)
+	l.owesLeave = l.registered
+	if !l.d.migration.serves(l.d) { // a failover of the unused side must not hold clients
+		return proxymsg.DrainOrder{}
+	}
+	return order
+}
 
 // heartbeat returns the SENTINEL PROXY command for the ports' current state.
 func (l *sentinelLink) heartbeat() []any {
@@ -57,7 +73,7 @@ func (l *sentinelLink) heartbeat() []any {
 			h.Blocked = d.blocked[:min(len(d.blocked), proxymsg.MaxBlocked)]
 		}
 	}
-	l.sent = h
+	l.sent, l.owesLeave = h, true
 	text, _ := json.Marshal(h) // strings and finite numbers always encode
 	return []any{"SENTINEL", "PROXY", o.Master, text}
 }

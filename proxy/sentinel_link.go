@@ -141,18 +141,48 @@ func (l *sentinelLink) serve(ctx context.Context) error {
 				}
 			})
 		}
-		interval := l.d.pollInterval()
-		if r.order != l.order {
-			// Poll again immediately, to acknowledge the sentinel's new instruction to hold or release
-			// requests.
-			interval = 0
-		} else if r.order.Active {
-			interval = l.drainInterval(&r)
-		}
-		if l.order = r.order; !sleep(ctx, interval, l.wake) {
-			return ctx.Err()
+		if err := l.awaitNextPoll(ctx, c, &r); err != nil {
+			return err
 		}
 	}
+}
+
+// awaitNextPoll returns when the poll after r is due. Meanwhile it acknowledges a new order and reports the progress of
+// a drain. It sends only heartbeats for that, because whole polls by every proxy would slow down the failover.
+func (l *sentinelLink) awaitNextPoll(ctx context.Context, c *client.Conn, r *report) error {
+	interval := l.d.pollInterval()
+	if r.order.Active {
+		interval = alertPollInterval
+	}
+	due := time.After(interval)
+	outdated := r.order != l.order || r.order.Active && l.sent.Master != r.Master.Addr
+	for l.order = r.order; ; outdated = true {
+		if outdated && l.registers() {
+			replies, err := l.exchange(ctx, c, l.heartbeat())
+			if err != nil || l.takeOrder(replies[0]) != l.order {
+				return err
+			}
+		}
+		var progress <-chan time.Time
+		if l.order.Active {
+			progress = time.After(l.drainInterval(r))
+		}
+		select {
+		case <-progress:
+			continue
+		case <-due:
+		case <-l.wake:
+		case <-ctx.Done():
+		}
+		return ctx.Err()
+	}
+}
+
+// exchange sends commands to the sentinel in one round trip.
+func (l *sentinelLink) exchange(ctx context.Context, c *client.Conn, commands ...[]any) ([]resp.Value, error) {
+	ctx, cancel := context.WithTimeout(ctx, l.opts.Timeout)
+	defer cancel()
+	return pipeline(ctx, c, commands)
 }
 
 // subscribe triggers a poll for each sentinel event about the master, until the connection fails. A
@@ -187,14 +217,11 @@ func (l *sentinelLink) poll(ctx context.Context, c *client.Conn) (r report, err 
 	commands := append([][]any{{"PING"}}, discovery.Commands(l.master)...)
 	// Send the heartbeat before reading the master's address. If its reply ends a planned failover,
 	// held requests are then never released to the old master.
-	registers := !l.borrows && time.Since(l.rejectedAt) >= heartbeatRetryInterval && (l.d.migration.serves(l.d) || l.owesLeave)
+	registers := l.registers()
 	if registers {
 		commands[0] = l.heartbeat()
-		l.owesLeave = true
 	}
-	ctx, cancel := context.WithTimeout(ctx, l.opts.Timeout)
-	defer cancel()
-	replies, err := pipeline(ctx, c, commands)
+	replies, err := l.exchange(ctx, c, commands...)
 	if err != nil {
 		return r, err
 	}
@@ -213,18 +240,15 @@ func (l *sentinelLink) poll(ctx context.Context, c *client.Conn) (r report, err 
 		r.downAfter = milliseconds(master, "down-after-milliseconds")
 	}
 	if registers {
-		r.order = l.parseOrder(replies[0])
-		l.setRegistered(replies[0].Err() == nil && !l.sent.Leaving)
-		l.owesLeave = l.registered
-		if !l.d.migration.serves(l.d) { // a failover of the unused side must not hold clients
-			r.order = proxymsg.DrainOrder{}
-		}
+		r.order = l.takeOrder(replies[0])
 	}
 	return r, nil
 }
 
 // diagnose turns an error reply into an error that tells the operator what is misconfigured.
 func (l *sentinelLink) diagnose(ctx context.Context, c *client.Conn, refusal error) error {
+	ctx, cancel := context.WithTimeout(ctx, l.opts.Timeout)
+	defer cancel()
 	switch name := l.master; {
 	case l.d.shard != nil && strings.Contains(refusal.Error(), "No such master"):
 		return l.findShard(ctx, c)

@@ -236,7 +236,7 @@ func (r *Reader) elements(kind Kind, n int64, ok bool, depth int) ([]Value, erro
 		return nil, tooBig("elements", int64(r.lim.ElemsMax))
 	}
 	r.elemsLeft -= int(n)
-	const maxPrealloc = 64 // elements allocated up front, since the declared count is untrusted
+	const maxPrealloc = 128 // elements allocated up front, since the declared count is untrusted
 	elems := make([]Value, 0, min(n, maxPrealloc))
 	for range n {
 		v, err := r.value(depth - 1)
