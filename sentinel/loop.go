@@ -222,6 +222,7 @@ func (lp *loop) commit(c quorum.Commit) {
 		lp.step(failover.Committed{At: now, Index: c.Index, Command: c.Command})
 	}
 	lp.proxies.Group(c.Command.Master()).Notify()
+	lp.yieldToFailover(c.Command)
 	lp.forgetUnseenPeers(c.Command)
 	lp.forgetRemovedBackups(c)
 	lp.recordCommit(c)

@@ -124,6 +124,23 @@ func (n *nodeLinks) all() []*link.Link {
 	return []*link.Link{n.command, n.pubsub}
 }
 
+// yieldToFailover delays the redials of the replicas that a no-loss failover disconnects. Clients wait until those
+// have connected to the new master.
+func (lp *loop) yieldToFailover(c failover.Command) {
+	m := lp.m.Agreed().Master(c.Master())
+	if _, routine := c.Body.(failover.Progress); routine || m == nil {
+		return
+	}
+	selected := m.Claim != nil && m.Claim.Step != failover.StepClaimed && m.NoLossActive()
+	for _, node := range lp.nodesOf(m) {
+		if n := lp.links[node]; n != nil {
+			for _, l := range n.all() {
+				l.SetYielding(selected && node.Addr != m.Claim.Target)
+			}
+		}
+	}
+}
+
 // releaseLinger is how long a removed node's links stay open so that the final command can be written.
 const releaseLinger = 100 * time.Millisecond
 

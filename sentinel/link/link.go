@@ -111,6 +111,7 @@ type Link struct {
 	// received no reply.
 	failedAttempts atomic.Int32
 	outage         outage
+	yielding       atomic.Bool
 
 	mu        sync.Mutex   // guards what follows
 	target    string       // host:port; changes if a peer moves
@@ -174,7 +175,9 @@ func (l *Link) Run(ctx context.Context) {
 		case <-l.redial:
 		case <-ctx.Done():
 		}
-		pause.Stop()
+		if pause.Stop(); lasted >= minStableConnection {
+			l.yield(ctx)
+		}
 		l.awaitCommandLink(ctx)
 	}
 }

@@ -139,6 +139,28 @@ func TestLinkDistinguishesRefusalFromTimeout(t *testing.T) {
 	})
 }
 
+func TestYieldingLinkRedialsLater(t *testing.T) {
+	for _, urgent := range []time.Duration{maxYield / 5, time.Minute} {
+		synctest.Test(t, func(t *testing.T) {
+			b := newLinkFixture(t, Command, time.Second)
+			b.serve(t, echo)
+			time.Sleep(10 * time.Second)
+			for len(b.reports) > 0 {
+				b.next()
+			}
+			b.link.SetYielding(true)
+			defer time.AfterFunc(urgent, func() { b.link.SetYielding(false) }).Stop()
+			b.node.Reset()
+			if ev, took := b.next(); took != 0 {
+				t.Errorf("%T after %v, want an immediate report", ev, took)
+			}
+			if ev, took := b.next(); ev != (Up{b.link}) || took != min(urgent, maxYield) {
+				t.Errorf("yielding for %v: %T after %v", urgent, ev, took)
+			}
+		})
+	}
+}
+
 // Replies to pipelined commands arrive in one tagged report, and a lost connection is reestablished
 // immediately.
 func TestLinkExchanges(t *testing.T) {

@@ -1,6 +1,7 @@
 package link
 
 import (
+	"context"
 	"sync/atomic"
 	"time"
 )
@@ -16,7 +17,29 @@ const (
 	fewOutages = 16
 	// maxSharedInterval caps the interval between dials then. It is Redis Sentinel's interval.
 	maxSharedInterval = time.Second
+	// maxYield is about how long replicas take to connect to a new master.
+	maxYield = 50 * time.Millisecond
 )
+
+// SetYielding says whether the node has more urgent work than a handshake with this sentinel. If it closes a stable
+// connection meanwhile, the link redials only once that is over, or after 50 ms.
+func (l *Link) SetYielding(on bool) {
+	if l.yielding.Swap(on) && !on && !l.Up() {
+		l.wakeDialer()
+	}
+}
+
+func (l *Link) yield(ctx context.Context) {
+	for limit := time.After(maxYield); l.yielding.Load(); {
+		select {
+		case <-l.redial:
+		case <-limit:
+			return
+		case <-ctx.Done():
+			return
+		}
+	}
+}
 
 // Outages counts the links that are redialing. The zero value is ready and safe for concurrent use.
 type Outages struct{ links atomic.Int32 }
