@@ -205,6 +205,10 @@ var pingName = []byte("PING")
 // receipt, the replicated record of their replies.
 const maxSharedReceiptBytes = 32 << 10
 
+// Reads between those writes end the sharing if one reply or all unrecorded ones exceed these sizes in bytes.
+// The receipt would copy them even if no write follows.
+const maxInterleavedReply, maxInterleavedReplies = 4 << 10, 256 << 10
+
 // startReply prepares the output buffer and returns the position at which the next reply starts.
 func (c *session) startReply() (mark int) {
 	c.borrowOutput()
@@ -242,12 +246,18 @@ func (s *Server) callResumable(c *session, cmd *command.Command, args [][]byte, 
 		s.call(c, cmd, args)
 		return false
 	}
-	deferFlush = c.pipelining && isPlainWrite(cmd) && e.stream.buf.Len() < maxSharedReceiptBytes
+	shares := c.pipelining && e.stream.buf.Len() < maxSharedReceiptBytes
+	interleaved := shares && e.owner == c && e.wrote && isPlainRead(cmd) && r.Memory() <= maxInterleavedReplies
+	deferFlush = interleaved || shares && isPlainWrite(cmd)
 	if !deferFlush || e.owner != c {
 		s.flushEffects()
 	}
 	e.owner = c
+	r.BeginRequest(interleaved)
 	s.call(c, cmd, args)
+	if interleaved && (c.sharedValue != nil || c.full.bytes != c.fullAtReply || len(c.out.Buf)-mark >= maxInterleavedReply) {
+		s.flushEffects()
+	}
 	switch {
 	case failpoint.Enabled(failpoint.ReadsNotRecorded) && !e.wrote && !c.awaitsReply():
 		r.LogReply(nil)
@@ -262,12 +272,16 @@ func (s *Server) callResumable(c *session, cmd *command.Command, args [][]byte, 
 	return deferFlush
 }
 
-// isPlainWrite reports whether cmd only modifies keys or publishes, and so does not depend on earlier effects having
+// isPlain reports whether cmd only accesses keys, in one step, and so does not depend on earlier effects having
 // reached the replication stream.
+func isPlain(cmd *command.Command) bool {
+	return cmd.HasKeys() && !cmd.Has(frontend.Blocking) && cmd.Added == nil && !cmd.Script && cmd.Name != "MIGRATE"
+}
+
+func isPlainRead(cmd *command.Command) bool { return cmd.Has(command.ReadOnly) && isPlain(cmd) }
+
 func isPlainWrite(cmd *command.Command) bool {
-	return cmd.Has(command.Write) && !cmd.Has(frontend.Blocking) && cmd.Added == nil &&
-		(cmd.Has(command.Fast) || cmd.Name == "SET" || cmd.Name == "DEL" || cmd.Name == "SETEX" || cmd.Name == "MSET") ||
-		cmd.Name == "PUBLISH" || cmd.Name == "SPUBLISH"
+	return cmd.Has(command.Write) && isPlain(cmd) || cmd.Name == "PUBLISH" || cmd.Name == "SPUBLISH"
 }
 
 // flushWithReceipt propagates the pending commands of a proxy session. If they change data or publish, the

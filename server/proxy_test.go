@@ -3,6 +3,7 @@ package server_test
 import (
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -124,6 +125,54 @@ func TestReceiptsAreReplicated(t *testing.T) {
 			w.wantStored(n, "unknown")
 		}
 	})
+}
+
+// A pipeline's receipts hold exactly the replies up to its last write. It needs only one, unless a reply is large.
+func TestMixedPipelinesShareReceipts(t *testing.T) {
+	large := strings.Repeat("x", 5000)
+	requests := []struct {
+		command, reply string
+		writes         bool
+	}{
+		{"SET k v", "+OK", true}, {"PSETEX k 900000 v", "+OK", true}, {"GET k", "$1 v", false},
+		{"HGETALL none", "*0", false}, {"GET large", "$5000 " + large, false},
+	}
+	for seed := range uint64(30) {
+		inVirtualTime(t, func(t *testing.T, start startFunc) {
+			m, replica, random := start(nil), start(nil), rand.New(rand.NewPCG(seed, 0))
+			replica.ReplicaOf(m)
+			m.Want("MSET k v large "+large, "OK")
+			p := attachSession(t, m.NewClient(), "mixed")
+			var replies []string
+			stored, receipts := "", 0
+			for range 3 {
+				const depth = 8
+				pipeline, open := "", false
+				for range depth {
+					r := requests[random.IntN(len(requests))]
+					pipeline, replies = pipeline+r.command+"\r\n", append(replies, r.reply)
+					if r.writes {
+						if stored = strings.Join(replies, " "); !open {
+							receipts++
+						}
+					}
+					open = r.writes || open && len(r.reply) < len(large)
+				}
+				p.write(pipeline)
+				for range depth {
+					_, err := p.Conn.Receive(t.Context())
+					noError(t, err)
+				}
+			}
+			replica.WaitInSync(m)
+			stats, err := replica.Conn.Do(t.Context(), "INFO", "commandstats")
+			if noError(t, err); !strings.Contains(stats.Text(), fmt.Sprintf("cmdstat_exec:calls=%d,", receipts)) {
+				t.Errorf("seed %d: want %d transactions: %s", seed, receipts, stats.Text())
+			}
+			replica.Want("REPLICAOF NO ONE", "OK")
+			p.wantStored(replica, stored)
+		})
+	}
 }
 
 func TestReceiptsArePersisted(t *testing.T) {

@@ -106,6 +106,17 @@ func (l *Log) Trim(n uint64) {
 	}
 }
 
+// Before returns the replies to the requests before n. They share l's memory, and are valid until l changes.
+func (l *Log) Before(n uint64) Log {
+	head, rest := Log{first: l.first, next: l.first}, l.encoded()
+	for ; head.next < min(n, l.next); head.next++ {
+		_, rest, _ = cutBytes(rest)
+	}
+	end := len(l.buf) - len(rest)
+	head.buf = l.buf[l.start:end:end]
+	return head
+}
+
 func (l *Log) encoded() []byte { return l.buf[l.start:] }
 
 // extend appends the replies of other to l. If their request numbers do not continue l's, they replace

@@ -22,6 +22,17 @@ type Session struct {
 	unrecorded resume.Pending // replies neither acknowledged by the proxy nor replicated yet
 	counted    int            // the size of unrecorded, as included in Sessions.unrecordedBytes
 	logged     bool           // the reply to the current request is already in unrecorded
+	writesEnd  uint64         // the number after the last write, if only reads have followed before its receipt; or 0
+}
+
+// BeginRequest says whether the next request is a read after a write that has no receipt yet. The receipt includes
+// such reads only if another write follows them.
+func (r *Session) BeginRequest(readsAfterWrite bool) {
+	if !readsAfterWrite {
+		r.writesEnd = 0
+	} else if r.writesEnd == 0 {
+		r.writesEnd = r.unrecorded.Next()
+	}
 }
 
 // Numbering reports whether requests come from the proxy's client, and so get sequence numbers. See
@@ -105,7 +116,12 @@ func (p *Sessions) Record(r *Session, user string) []byte {
 		r.acked = max(r.unrecorded.Next(), 1) - 1
 		r.unrecorded.Trim(r.acked)
 	}
-	receipt := p.table.Record(p.message[:0], r.id, user, r.acked, r.unrecorded.Flatten(), p.loop.TurnMono)
+	replies := r.unrecorded.Flatten()
+	if r.writesEnd > 0 {
+		replies = new(replies.Before(r.writesEnd))
+	}
+	receipt := p.table.Record(p.message[:0], r.id, user, r.acked, replies, p.loop.TurnMono)
+	r.unrecorded.Trim(replies.Next())
 	if p.message = receipt; cap(receipt) > maxRetainedReceipt {
 		p.message = nil
 	}
