@@ -146,6 +146,7 @@ func (c *session) consume(fresh []byte) {
 func (c *session) retainInput(rest []byte, fresh bool) {
 	shared := c.inputShared
 	c.inputShared = false
+	size := max(len(rest), min(c.parser.Need(), readSize))
 	switch {
 	case len(rest) >= minLargeSize && !fresh: // moving it after every command would take quadratic time
 		c.in = rest
@@ -155,8 +156,11 @@ func (c *session) retainInput(rest []byte, fresh bool) {
 		c.srv.recycle(c.in)
 		c.in = nil
 	case fresh:
-		size := max(len(rest), min(c.parser.Need(), readSize))
 		c.in = append(c.srv.allocBuffer(size), rest...)
+	case size < readSize && size <= cap(c.in)/4 && c.fetched == 0: // a slow client must not keep the room for a large read
+		large := c.in
+		c.in = append(c.srv.allocBuffer(size), rest...)
+		c.srv.recycle(large)
 	case len(rest) < len(c.in):
 		c.in = append(c.in[:0], rest...)
 	}
