@@ -65,6 +65,9 @@ func (l *eventLoop) limitMemory() {
 	if low && used > l.maxMemory/4 || !low && used <= l.maxMemory/2 {
 		return
 	}
+	if l.trimSessions(); !low && l.stats.BufferedBytes <= l.maxMemory/8*3 {
+		return // empty buffers are no reason to weaken resumption
+	}
 	l.shared.LowOnMemory = !low
 	for c := range l.conns.All() {
 		c.session.Wake()
@@ -73,17 +76,21 @@ func (l *eventLoop) limitMemory() {
 	l.updateDirty()
 }
 
+func (l *eventLoop) trimSessions() {
+	for c := range l.conns.All() {
+		c.session.Trim()
+		l.account(c)
+	}
+}
+
 // minShedBytes is the size below which a session is not passed through to spare a larger one from being closed.
 const minShedBytes = 256 << 10
 
 // evict frees an eighth of the limit, beginning with the largest session. It closes sessions only if passing
 // them through is not enough.
 func (l *eventLoop) evict() {
+	l.trimSessions()
 	conns := l.conns.Keys()
-	for _, c := range conns {
-		c.session.Trim()
-		l.account(c)
-	}
 	largestFirst := func(free func(*conn)) {
 		slices.SortStableFunc(conns, func(a, b *conn) int { return cmp.Compare(b.buffered, a.buffered) })
 		for i := 0; i < len(conns) && l.stats.BufferedBytes > l.maxMemory/8*7; i++ {
