@@ -309,7 +309,7 @@ func reportFaults(t *table, j *journal, _ []benchCase) {
 		}
 	}
 	t.note("Median and range. A pause is the longest time between two acknowledged writes of one of %d go-redis clients, which have default settings and wait %v between writes. "+
-		"Errors and lost and duplicate writes are totals of all runs.", faultClients, retryAfter)
+		"Errors and lost and duplicate writes are totals of the runs that recovered; Vedette's cover both of its columns.", faultClients, retryAfter)
 	t.note("Vedette is what `vedette init` and `vedette install` write, behind a local proxy. Redis replicates asynchronously without TLS, its clients are failover clients, "+
 		"and Redis Sentinel has `down-after-milliseconds %d`. For disk faults, it has %d and `appendfsync always`. Each host is a network namespace, and all share one machine.",
 		silentDetection.Milliseconds(), diskDetection.Milliseconds())
