@@ -63,6 +63,12 @@ type tunnelDial struct {
 	waiting   []attempt
 }
 
+// unclaimed reports whether no session has waited for d, or only before the route changed. Sessions that merely gave
+// up still count, so that a busy server can finish the dial.
+func (d *tunnelDial) unclaimed(routedAt time.Duration) bool {
+	return len(d.waiting) == 0 || d.startedAt < routedAt && !slices.ContainsFunc(d.waiting, attempt.current)
+}
+
 // upstreamTunnel is an open tunnel. Unless it is its server's current one, it closes with its last stream.
 type upstreamTunnel struct {
 	*netpoll.Tunnel
@@ -104,8 +110,9 @@ func (l *eventLoop) connect(ctx context.Context, a attempt) {
 	case s.current != nil && s.current.Err() == nil:
 		l.openStream(a.conn, s.current)
 	default:
-		if d := s.dial; d != nil && len(d.waiting) == 0 && l.now()-d.startedAt >= standbyRetry {
+		if d := s.dial; d != nil && l.now()-d.startedAt >= standbyRetry && d.unclaimed(l.dialer.routedAt) {
 			s.cancelDial() // TCP has backed off
+			s.redialed = false
 		}
 		l.dialTunnel(ctx, s)
 		s.dial.waiting = append(s.dial.waiting, a)

@@ -311,6 +311,38 @@ func TestAStuckTunnelDialIsRepeated(t *testing.T) {
 	})
 }
 
+// Clients waited for a dial that a bad link had stalled, and moved on. That dial must not delay their return.
+func TestAFormerMasterIsDialedAfresh(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newProxiedSet(t)
+		var lossy atomic.Bool
+		first := s.Master()
+		s.startProxy(func(o *proxy.Options) {
+			o.Threads, o.ReadPort = 1, 0
+			o.DialServer = func(ctx context.Context, network, addr string) (net.Conn, error) {
+				if addr == first.Addr() && lossy.Load() {
+					<-ctx.Done()
+				}
+				return s.Dial(ctx, network, addr)
+			}
+		})
+		lossy.Store(true)
+		do, sentinel := s.connect(s.host.Dial, mainPort), s.connect(s.Dial, s.Sentinels[0].Addr())
+		time.Sleep(time.Second)
+		sentinel("SENTINEL", "FAILOVER", s.Name)
+		do("PING")
+		lossy.Store(false)
+		time.Sleep(2 * time.Second)
+		s.connect(s.Dial, first.Addr())("CONFIG", "SET", "replica-priority", 1)
+		sentinel("SENTINEL", "FAILOVER", s.Name)
+		time.Sleep(20 * time.Millisecond)
+		began := time.Now()
+		if do("PING"); time.Since(began) > 100*time.Millisecond || s.Master() != first {
+			t.Errorf("the reply of %s took %v", s.Master().Addr(), time.Since(began))
+		}
+	})
+}
+
 // A server that has stalled responds on its old tunnel too, so no session moves.
 func TestAStalledServerKeepsItsTunnel(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
