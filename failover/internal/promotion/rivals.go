@@ -44,10 +44,24 @@ func (j *Judge) AwaitedRivals(n *monitor.Server) (awaited []Rival) {
 
 // canCatchUp reports whether a serving master can still send n what it lacks, so that rivals are irrelevant.
 func (j *Judge) canCatchUp(n *monitor.Server) bool {
+	if n != j.Master && j.Agreed.Lineage != nil && j.starting(j.Master) && !j.Uninterrupted(n) {
+		return false
+	}
 	if !j.Master.SDown.Down && !j.Unconfirmed() {
 		return !j.InSyncMember(n) // a member is verified even then
 	}
 	return n != j.Master && j.presumedServing() && !j.Agreed.NoLossEnforced()
+}
+
+// starting reports whether a server responds, but has yet to report its data.
+func (j *Judge) starting(n *monitor.Server) bool {
+	switch {
+	case !n.Up || !j.RepliedRecently(n):
+		return false
+	case n.HasLiveInfo():
+		return n.Info.Loading || n.LastClass == monitor.ReplyLoading
+	}
+	return n.LastValid.After(n.ChangedAt)
 }
 
 // NewerDataMayExist reports whether any server, even one no longer monitored, may have newer data than
@@ -88,7 +102,7 @@ func (j *Judge) offsetRivals(n *monitor.Server) (rivals []Rival) {
 		case j.Newer(j.RecordedAt(at.Sent), j.DataOf(n)):
 			rivals = append(rivals, Rival{Server: other, Known: true, Until: j.recordedDeadline(n, other)})
 		case j.mayExceedRecord(n, at):
-			rivals = append(rivals, Rival{Server: other, Until: j.graceDeadline(n)})
+			rivals = append(rivals, Rival{Server: other, Until: j.graceDeadline(n, other)})
 		}
 	}
 	slices.SortStableFunc(rivals, func(a, b Rival) int {
@@ -141,7 +155,10 @@ func (j *Judge) recordedDeadline(n, other *monitor.Server) time.Time {
 const absentGrace = 10 * time.Second
 
 // graceDeadline ends the wait for a server that only may have newer data.
-func (j *Judge) graceDeadline(n *monitor.Server) time.Time {
+func (j *Judge) graceDeadline(n, other *monitor.Server) time.Time {
+	if j.starting(other) {
+		return n.FirstSeenAt.Add(j.Settings().FailoverTimeout)
+	}
 	grace := min(absentGrace, j.Settings().FailoverTimeout)
 	if j.prefersLossToWaiting() {
 		grace = min(grace, j.Settings().DownAfter)
