@@ -82,9 +82,10 @@ func (w *world) checkFullSyncs(faults []schedule.Fault) {
 	}
 	for _, n := range w.servers() {
 		log := n.unreadLog()
+		before, _, lacked := strings.Cut(log, "for lack of backlog")
 		s := judge.RecoveringServer{Name: n.name, FullSyncs: strings.Count(log, "Full resync from master"), Restarted: strings.Contains(log, "Server initialized"),
 			HadOwnWrites:  strings.Contains(log, "master lacks") || strings.Contains(log, "of unacknowledged writes"),
-			LackedBacklog: strings.Contains(log, "for lack of backlog")}
+			LackedBacklog: lacked, SyncedBefore: strings.Contains(before, "Full resync from master")}
 		r.Servers = append(r.Servers, s)
 		r.Damaged = r.Damaged || s.Restarted && w.plan.Persistence != schedule.AOFAlways
 	}
