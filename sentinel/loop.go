@@ -222,7 +222,14 @@ func (lp *loop) commit(c quorum.Commit) {
 		lp.step(failover.Committed{At: now, Index: c.Index, Command: c.Command})
 	}
 	lp.proxies.Group(c.Command.Master()).Notify()
-	lp.yieldToFailover(c.Command)
+	_, routine := c.Command.Body.(failover.Progress)
+	if m := lp.m.Agreed().Master(c.Command.Master()); m != nil && !routine {
+		for _, node := range lp.nodesOf(m) {
+			if n := lp.links[node]; n != nil {
+				n.yieldToFailover(m)
+			}
+		}
+	}
 	lp.forgetUnseenPeers(c.Command)
 	lp.forgetRemovedBackups(c)
 	lp.recordCommit(c)

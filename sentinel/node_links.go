@@ -124,20 +124,12 @@ func (n *nodeLinks) all() []*link.Link {
 	return []*link.Link{n.command, n.pubsub}
 }
 
-// yieldToFailover delays the redials of the replicas that a no-loss failover disconnects. Clients wait until those
-// have connected to the new master.
-func (lp *loop) yieldToFailover(c failover.Command) {
-	m := lp.m.Agreed().Master(c.Master())
-	if _, routine := c.Body.(failover.Progress); routine || m == nil {
-		return
-	}
+// yieldToFailover delays the redials of a replica that a no-loss failover disconnects. Clients wait until it has
+// connected to the new master.
+func (n *nodeLinks) yieldToFailover(m *failover.Master) {
 	selected := m.Claim != nil && m.Claim.Step != failover.StepClaimed && m.NoLossActive()
-	for _, node := range lp.nodesOf(m) {
-		if n := lp.links[node]; n != nil {
-			for _, l := range n.all() {
-				l.SetYielding(selected && node.Addr != m.Claim.Target)
-			}
-		}
+	for _, l := range n.all() {
+		l.SetYielding(selected && l.Node.Addr != m.Claim.Target)
 	}
 }
 
