@@ -1,6 +1,7 @@
 package repository
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"regexp"
@@ -60,11 +61,16 @@ func TestReadmeQuotesTheFigures(t *testing.T) {
 	if old == nil {
 		t.Fatal("the README has no table of measurements", err)
 	}
-	pairs := regexp.MustCompile(`Pairs: \d+`).FindString(benchSection(t, "faults"))
-	if strings.Contains(string(readme), "Each fault row is a single run") != (pairs == "Pairs: 1") {
-		t.Errorf("the README misstates the number of runs; the faults suite has %q", pairs)
-	}
 	golden.Text(t, "README.md", strings.Replace(string(readme), string(old), table, 1))
+}
+
+func TestFiguresNameTheirCommitAndPairs(t *testing.T) {
+	for _, m := range regexp.MustCompile(`<!-- bench (\w+) -->`).FindAllStringSubmatch(readFile(t, "docs/reference/figures.md"), -1) {
+		pairs := cmp.Or(map[string]string{"soak": "1", "faults": "3 to 5", "reference": "3 to 5"}[m[1]], "3")
+		if !regexp.MustCompile(", commit `[0-9a-f]+`\\. Pairs: " + pairs + "\\.\n$").MatchString(benchSection(t, m[1])) {
+			t.Errorf("the table %s must name its commit and have %s pairs; run make figures", m[1], pairs)
+		}
+	}
 }
 
 // benchSection returns a benchmark suite's published table with its notes.
