@@ -16,7 +16,7 @@ import (
 
 const (
 	nodes          = 3  // node-N is in zone-N, at 10.244.0.N, and its pods are in 10.244.N.0/24
-	volumesPerNode = 50 // volumes are not reused, and all tests together claim about 35 per node
+	volumesPerNode = 50 // volumes are not reused
 	gateway        = "10.244.0.254"
 	serviceRange   = "10.96.0.0/16"
 	cniDir         = "/usr/lib/cni"

@@ -61,6 +61,9 @@ func TestReadmeQuotesTheFigures(t *testing.T) {
 	if old == nil {
 		t.Fatal("the README has no table of measurements", err)
 	}
+	if !strings.Contains(string(readme), "medians of five pairs") {
+		t.Error("the README misstates the number of pairs")
+	}
 	golden.Text(t, "README.md", strings.Replace(string(readme), string(old), table, 1))
 }
 
