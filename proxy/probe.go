@@ -13,6 +13,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/client"
 	"github.com/vedette-ha/vedette/internal/info"
 	"github.com/vedette-ha/vedette/internal/netpoll"
+	"github.com/vedette-ha/vedette/internal/probe"
 	"github.com/vedette-ha/vedette/internal/proxymsg"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/internal/signals"
@@ -22,10 +23,7 @@ import (
 // A probe takes the path of a client's write: a new stream in the tunnel or else a new connection, a login, and
 // a reply that the master holds until its AOF and its in-sync replicas have caught up. It touches no key.
 
-const (
-	writeProbeInterval, failedProbeInterval = 5 * time.Second, time.Second
-	writeProbeTimeout                       = 3 * time.Second
-)
+const writeProbeInterval, writeProbeTimeout = 5 * time.Second, 3 * time.Second
 
 // lastProbe returns the result of the latest probe. Any goroutine may call it.
 func (d *router) lastProbe() *proxymsg.Probe {
@@ -42,31 +40,31 @@ func (d *router) probeMaster(ctx context.Context, addr string) {
 	if serial := d.opts.BundleSerial; serial != nil && serial() > 0 && d.opts.isLocal() {
 		d.login.accepted.Store(true) // a bundle has a password for the data servers
 	}
-	for delay := writeProbeInterval; sleep(ctx, delay, nil); {
-		began := time.Now()
-		reply, err := d.sendProbe(ctx, addr)
+	d.opts.prober.Repeat(ctx, writeProbeInterval, func() (delay time.Duration) {
+		r := d.sendProbe(ctx, addr)
 		if ctx.Err() != nil {
-			return
+			return 0
 		}
-		p := classifyProbe(reply, err)
-		p.Seconds, delay = time.Since(began).Seconds(), writeProbeInterval
-		switch lockedOut := d.login.observe(err, signals.Of(&d.opts.Log)); {
+		p := r.classify()
+		p.Seconds, delay = r.Took.Seconds(), writeProbeInterval
+		switch lockedOut := d.login.observe(r.Err, signals.Of(&d.opts.Log)); {
 		case lockedOut:
 			failingSince = time.Time{} // keep trying, to notice the repair
 		case p.Result == proxymsg.ResultSkipped:
 			failingSince, delay = time.Time{}, noHeartbeatsRetry // servers count failed logins
 		case p.Result == proxymsg.ResultClosed:
-			failingSince, delay = time.Time{}, failedProbeInterval
+			failingSince, delay = time.Time{}, probe.SuspectInterval
 		case !p.Failed():
 			failingSince = time.Time{}
 		case failingSince.IsZero():
-			failingSince = began
+			failingSince = r.Began
 			fallthrough
 		default:
-			p.FailingSeconds, delay = began.Sub(failingSince).Seconds(), failedProbeInterval
+			p.FailingSeconds, delay = r.Began.Sub(failingSince).Seconds(), probe.SuspectInterval
 		}
 		d.probed.Store(&p)
-	}
+		return delay
+	})
 }
 
 // loginWatch notices when the master stops accepting the proxy's password. One that it never accepted may be meant
@@ -85,7 +83,14 @@ func (w *loginWatch) observe(err error, recorder *signals.Recorder) (lockedOut b
 	return lockedOut
 }
 
-func classifyProbe(reply string, err error) proxymsg.Probe {
+// writeProbe is the outcome of a probe.
+type writeProbe struct {
+	probe.Result
+	reply string
+}
+
+func (r writeProbe) classify() proxymsg.Probe {
+	reply, err := r.reply, r.Err
 	failure := func(result, detail string) proxymsg.Probe {
 		detail = resp.Printable(detail)
 		return proxymsg.Probe{Result: result, Detail: strings.ToValidUTF8(detail[:min(len(detail), proxymsg.MaxText)], "")}
@@ -96,7 +101,7 @@ func classifyProbe(reply string, err error) proxymsg.Probe {
 		return failure(proxymsg.ResultSkipped, describe(err))
 	case errorPrefix(err) != "":
 		return failure(proxymsg.ResultRefused, describe(err))
-	case errors.As(err, new(dialError)):
+	case !r.Connected():
 		return failure(proxymsg.ResultUnreachable, describe(err))
 	case timeout != nil && timeout.Timeout():
 		return proxymsg.Probe{Result: proxymsg.ResultTimeout}
@@ -114,16 +119,9 @@ func classifyProbe(reply string, err error) proxymsg.Probe {
 	return proxymsg.Probe{Result: proxymsg.ResultPing}
 }
 
-// dialError is a failure before the probe was sent.
-type dialError struct{ error }
-
-func (e dialError) Unwrap() error { return e.error }
-
-func (d *router) sendProbe(ctx context.Context, addr string) (string, error) {
+func (d *router) sendProbe(ctx context.Context, addr string) (r writeProbe) {
 	var pumps sync.WaitGroup
 	defer pumps.Wait()
-	ctx, cancel := context.WithTimeout(ctx, writeProbeTimeout)
-	defer cancel()
 	o := d.opts.serverOptions()
 	if o.Reload != nil {
 		o = o.Reload(o)
@@ -138,13 +136,19 @@ func (d *router) sendProbe(ctx context.Context, addr string) (string, error) {
 			return direct(ctx, network, addr)
 		}
 	}
-	c, err := client.Dial(ctx, "tcp", addr, o)
-	if err != nil {
-		return "", dialError{err}
+	var c *client.Conn
+	login := func(ctx context.Context, network, addr string) (_ net.Conn, err error) {
+		if c, err = client.Dial(ctx, network, addr, o); err != nil {
+			return nil, err
+		}
+		return c.NetConn(), nil
 	}
-	defer c.Close()
-	v, err := c.Do(ctx, "PING", proxymsg.ProbeRequest)
-	return v.Text(), err
+	r.Result = probe.Probe{Addr: addr, Timeout: writeProbeTimeout, Dial: login, Exchange: func(ctx context.Context, _ net.Conn) error {
+		v, err := c.Do(ctx, "PING", proxymsg.ProbeRequest)
+		r.reply = v.Text()
+		return err
+	}}.Run(ctx)
+	return r
 }
 
 // probeStream passes the input of a stream from the event loop to the goroutine of a probe.

@@ -26,6 +26,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/client"
 	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/internal/platform/fdstore"
+	"github.com/vedette-ha/vedette/internal/probe"
 	"github.com/vedette-ha/vedette/internal/resume"
 	"github.com/vedette-ha/vedette/internal/web"
 )
@@ -129,6 +130,7 @@ type Options struct {
 	Alive      func() // if set, called periodically while the event loops make progress
 
 	processLog zerolog.Logger // the Log of the proxy to which a set belongs
+	prober     *probe.Prober  // shared by all its sets
 }
 
 // serverOptions returns the connection options of health checks.
@@ -174,6 +176,7 @@ func (x *Proxy) Run(ctx context.Context) error {
 	// The background context outlives ctx, because the proxy serves clients during most of its shutdown.
 	background, stop := context.WithCancel(context.WithoutCancel(ctx))
 	var helpers, draining sync.WaitGroup
+	x.opts.prober = probe.New()
 	configs := []*Options{&x.opts}
 	if x.opts.Sets != nil {
 		configs = x.opts.Sets()

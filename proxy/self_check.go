@@ -2,7 +2,6 @@ package proxy
 
 import (
 	"context"
-	"errors"
 	"net"
 	"net/netip"
 	"slices"
@@ -10,9 +9,9 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/client"
 	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/internal/info"
+	"github.com/vedette-ha/vedette/internal/probe"
 	"github.com/vedette-ha/vedette/internal/signals"
 )
 
@@ -32,7 +31,7 @@ func (x *endpoint) checkSelf(ctx context.Context) {
 	if recorder == nil || o.Listen != nil || o.SentinelID != "" {
 		return
 	}
-	for sleep(ctx, selfCheckInterval, nil) {
+	o.prober.Repeat(ctx, selfCheckInterval, func() time.Duration {
 		if frontend.IsSocketGone(o.UnixSocket) {
 			recorder.Record(info.SignalUnixSocket, info.SignalWarning, info.Example{File: o.UnixSocket, Text: "its Unix socket was deleted or replaced"})
 		}
@@ -44,7 +43,8 @@ func (x *endpoint) checkSelf(ctx context.Context) {
 			// This class is always a hint, so a busy host does not degrade the deployment.
 			recorder.Record(info.SignalStarved, info.SignalProbe, info.Example{Text: "its timers keep firing at least " + lateAfter.String() + " late"})
 		}
-	}
+		return selfCheckInterval
+	})
 }
 
 // checkNewConnections tests the way from this host to a responsive sentinel, until ctx is canceled. Only the
@@ -54,23 +54,24 @@ func (l *sentinelLink) checkNewConnections(ctx context.Context) {
 	if recorder == nil || l.opts.Listen != nil || l.opts.SentinelID != "" {
 		return
 	}
-	connect := func() error {
-		nc, err := (&net.Dialer{Timeout: connectPatience}).DialContext(ctx, "tcp", l.addr)
-		if err == nil {
-			nc.Close()
-		}
-		return err
+	connect := probe.Probe{Addr: l.addr, Timeout: connectPatience, Dial: new(net.Dialer).DialContext}
+	failed := func(r probe.Result) bool {
+		return r.Err != nil && !r.FailedWith(syscall.EMFILE, syscall.EADDRNOTAVAIL) // those have their own signals
 	}
-	for delay := connectInterval; sleep(ctx, delay, nil); {
-		err := connect()
-		if err == nil {
-			err = connect() // a rate limit often admits the first
+	l.opts.prober.Watch(ctx, l.addr, connectInterval, func() (probe.Result, time.Duration) {
+		r := connect.Run(ctx)
+		if r.Err == nil {
+			r = connect.Run(ctx) // a rate limit often admits the first
 		}
-		if delay = connectInterval; err != nil && ctx.Err() == nil && !errors.Is(err, syscall.EMFILE) && !errors.Is(err, syscall.EADDRNOTAVAIL) { // those have their own signals
-			recorder.Record(info.SignalSlowConnect, info.SignalProbe, info.Example{Client: l.addr, Text: client.Reason(err)})
-			delay = connectPatience
+		if failed(r) {
+			return r, connectPatience
 		}
-	}
+		return r, connectInterval
+	}, func(r probe.Result) {
+		if failed(r) {
+			recorder.Record(info.SignalSlowConnect, info.SignalProbe, info.Example{Client: l.addr, Text: r.Reason()})
+		}
+	})
 }
 
 // checkReachable connects to the port of a local proxy, as its clients do.
@@ -79,21 +80,21 @@ func (p *port) checkReachable(ctx context.Context, recorder *signals.Recorder) {
 	if err != nil { // an optional address, which the host may lack
 		return
 	}
-	dialer := net.Dialer{Timeout: DefaultTimeout, Control: func(_, _ string, c syscall.RawConn) error {
+	dialer := net.Dialer{Control: func(_, _ string, c syscall.RawConn) error {
 		return c.Control(func(fd uintptr) { p.selfCheck.Store(new(bindToFreePort(int(fd), ip).String())) })
 	}}
-	nc, err := dialer.DialContext(ctx, "tcp", netip.AddrPortFrom(ip, uint16(p.opts.Port)).String())
-	if err == nil {
-		defer nc.Close()
-		_ = nc.(*net.TCPConn).CloseWrite()
-		_ = nc.SetReadDeadline(time.Now().Add(DefaultTimeout))
-		_, _ = nc.Read(make([]byte, 1)) // until admit has closed it
-	}
+	r := probe.Probe{Addr: netip.AddrPortFrom(ip, uint16(p.opts.Port)).String(), Timeout: DefaultTimeout, Dial: dialer.DialContext,
+		Exchange: func(_ context.Context, nc net.Conn) error {
+			_ = nc.(*net.TCPConn).CloseWrite()
+			_ = nc.SetReadDeadline(time.Now().Add(DefaultTimeout))
+			_, _ = nc.Read(make([]byte, 1)) // until admit has closed it
+			return nil
+		}}.Run(ctx)
 	switch p.selfCheck.Store(nil); {
-	case errors.Is(err, syscall.EADDRNOTAVAIL):
-		recorder.Record(info.SignalLocalPorts, info.SignalWarning, info.Example{Text: "its host has no free local port"})
-	case err != nil && ctx.Err() == nil && !errors.Is(err, syscall.EMFILE): // the listener logs that
-		recorder.Record(info.SignalOwnPort, info.SignalWarning, info.Example{Text: client.Reason(err)})
+	case r.FailedWith(syscall.EADDRNOTAVAIL):
+		recorder.Record(info.SignalLocalPorts, info.SignalWarning, info.Example{Text: r.Reason()})
+	case r.Err != nil && ctx.Err() == nil && !r.FailedWith(syscall.EMFILE): // the listener logs that
+		recorder.Record(info.SignalOwnPort, info.SignalWarning, info.Example{Text: r.Reason()})
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/vedette-ha/vedette/internal/info"
+	"github.com/vedette-ha/vedette/internal/probe"
 	"github.com/vedette-ha/vedette/internal/signals"
 )
 
@@ -20,7 +21,7 @@ func TestSelfCheckReportsMissingSocket(t *testing.T) {
 			log, recorder := signals.Attach(zerolog.New(t.Output()))
 			ctx, cancel := context.WithTimeout(t.Context(), 15*time.Second)
 			defer cancel()
-			(&endpoint{opts: Options{Log: log, UnixSocket: path}}).checkSelf(ctx)
+			(&endpoint{opts: Options{Log: log, UnixSocket: path, prober: probe.New()}}).checkSelf(ctx)
 			if got := recorder.Notable(); len(got) != want || want > 0 && got[0].Name != info.SignalUnixSocket {
 				t.Errorf("%q: %+v", path, got)
 			}

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/failover"
+	"github.com/vedette-ha/vedette/internal/probe"
 	"github.com/vedette-ha/vedette/internal/tlsconfig"
-	"github.com/vedette-ha/vedette/sentinel/internal/healthcheck"
 	"github.com/vedette-ha/vedette/sentinel/internal/history"
 	"github.com/vedette-ha/vedette/sentinel/internal/proxyreg"
 	"github.com/vedette-ha/vedette/sentinel/link"
@@ -53,7 +53,7 @@ type loop struct {
 	peers           map[string]failover.Peer // peer states last passed to the state machine
 	proxies         *proxyreg.Registry
 	services        map[string]*setService // by master name
-	checks          healthcheck.Schedule
+	prober          *probe.Prober
 	histories       history.Store
 	onAnswer        map[uint64]func(string) // callbacks for failover.Answer, by request token
 	onRenew         map[uint64]func(bool)   // callbacks for failover.AnswerRenew, by request token
@@ -75,9 +75,7 @@ type loop struct {
 func (lp *loop) run(ctx context.Context) error {
 	tick := time.NewTimer(0)
 	defer tick.Stop()
-	started := time.Now()
-	lp.checks.Origin = started
-	lp.step(failover.Tick{At: started}) // the first tick starts monitoring the configured masters
+	lp.step(failover.Tick{At: time.Now()}) // the first tick starts monitoring the configured masters
 	var polled time.Time
 	for {
 		lp.s.opts.Turn()

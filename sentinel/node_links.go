@@ -148,7 +148,7 @@ func (lp *loop) disconnect(node failover.Node) {
 		n.stop()
 	}
 	n.unsubscribe()
-	lp.checks.Stop(&n.service)
+	n.service.Timer.Stop()
 	if lp.m.Agreed().Master(node.Master) == nil {
 		delete(lp.services, node.Master)
 		lp.histories.Forget(node.Master)

@@ -17,6 +17,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/internal/info"
 	"github.com/vedette-ha/vedette/internal/platform/host"
+	"github.com/vedette-ha/vedette/internal/probe"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/sentinel/link"
 	"github.com/vedette-ha/vedette/sentinel/quorum"
@@ -100,7 +101,7 @@ func (s *Sentinel) Run(ctx context.Context) error {
 	boot, err := randomHex(s.opts.Random, 8)
 	lp := s.newLoop(ctx, boot)
 	historyFile := s.openHistory(&lp.histories)
-	wg.Go(func() { s.review(ctx) })
+	wg.Go(func() { s.review(ctx, lp.prober) })
 	wg.Go(func() { historyFile.Run(ctx, s.snapshotHistory) })
 	if err == nil {
 		err = lp.run(ctx)
@@ -172,7 +173,7 @@ func (s *Sentinel) newLoop(ctx context.Context, boot string) *loop {
 		trace = s.opts.Trace(config)
 	}
 	lp := &loop{
-		s: s, ctx: ctx, m: failover.New(config), trace: trace,
+		s: s, ctx: ctx, m: failover.New(config), trace: trace, prober: probe.New(),
 		services:    map[string]*setService{},
 		unseenPeers: slices.Clone(s.opts.Config.Known),
 		links:       map[failover.Node]*nodeLinks{}, sentinels: map[string]*nodeLinks{},

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/failover"
-	"github.com/vedette-ha/vedette/internal/client"
 	"github.com/vedette-ha/vedette/internal/info"
+	"github.com/vedette-ha/vedette/internal/probe"
 	"github.com/vedette-ha/vedette/internal/topology"
 	"github.com/vedette-ha/vedette/sentinel/internal/healthcheck"
 	"github.com/vedette-ha/vedette/sentinel/internal/proxyreg"
@@ -28,7 +28,7 @@ type checkDone struct {
 }
 
 func (lp *loop) startChecks(n *nodeLinks) {
-	lp.checks.Start(&n.service, lp.s.id+n.command.Node.String(), len(lp.links), func() { lp.s.enqueueReport(lp.ctx, checkDue{n}) })
+	n.service.Start(lp.prober, lp.s.id+n.command.Node.String(), len(lp.links), func() { lp.s.enqueueReport(lp.ctx, checkDue{n}) })
 }
 
 // measure returns what this sentinel reports to its peers about a server.
@@ -41,9 +41,9 @@ func (n *nodeLinks) measure(now time.Time) topology.Service {
 // handleCheckDue starts a check. A node without a working link is skipped: the link is redialing it.
 func (lp *loop) handleCheckDue(n *nodeLinks, now time.Time) {
 	v, m := &n.service, lp.m.Agreed().Master(n.command.Node.Master)
-	lp.checks.Next(v, now, len(lp.links))
+	v.Timer.Reset(healthcheck.Interval(len(lp.links)))
 	if service := n.measure(now); service.Impaired() {
-		lp.checks.Expedite(v, now, healthcheck.MinInterval) // also renews the report to the peers
+		v.Timer.Expedite(healthcheck.MinInterval) // also renews the report to the peers
 	}
 	if m == nil {
 		return
@@ -79,7 +79,7 @@ func (lp *loop) handleCheck(n *nodeLinks, c *healthcheck.Check, now time.Time) {
 		Retransmits: func() uint32 { return n.command.TCPStats().Retransmits },
 	})
 	if verdict.Suspect {
-		lp.checks.Expedite(&n.service, now, healthcheck.SuspectInterval)
+		n.service.Timer.Expedite(probe.SuspectInterval)
 	}
 	if !verdict.Conclusive {
 		return
@@ -88,7 +88,7 @@ func (lp *loop) handleCheck(n *nodeLinks, c *healthcheck.Check, now time.Time) {
 		lp.acceptCheck(n, c, now)
 	}
 	if verdict.Suspect {
-		lp.checkSiblings(n.command.Node.Master, now)
+		lp.checkSiblings(n.command.Node.Master)
 	}
 	lp.step(failover.ConnectionChecked{At: now, Node: n.command.Node, Result: verdict.Result})
 }
@@ -105,11 +105,11 @@ func (lp *loop) acceptCheck(n *nodeLinks, c *healthcheck.Check, now time.Time) {
 
 // checkSiblings speeds up the checks of a replica set. They show whether a fault is specific to one
 // server.
-func (lp *loop) checkSiblings(name string, now time.Time) {
+func (lp *loop) checkSiblings(name string) {
 	if m := lp.m.Agreed().Master(name); m != nil {
 		for _, node := range lp.nodesOf(m) {
 			if n := lp.links[node]; n != nil {
-				lp.checks.Expedite(&n.service, now, healthcheck.MinInterval)
+				n.service.Timer.Expedite(healthcheck.MinInterval)
 			}
 		}
 	}
@@ -122,7 +122,7 @@ func (lp *loop) timePing(n *nodeLinks, sent, now time.Time) {
 	}
 	v, took := &n.service, now.Sub(sent)
 	onSlow := func() string {
-		lp.checks.Expedite(v, now, healthcheck.MinInterval)
+		v.Timer.Expedite(healthcheck.MinInterval)
 		tcp := n.command.TCPStats()
 		return cmp.Or(v.NetworkCause(tcp.RTT, tcp.Retransmits, took), lp.commandCause(n, now))
 	}
@@ -156,40 +156,43 @@ const (
 )
 
 // review does the periodic work that is too slow for the event loop, until ctx is canceled.
-func (s *Sentinel) review(ctx context.Context) {
-	for !closesWithin(ctx.Done(), reviewInterval) {
+func (s *Sentinel) review(ctx context.Context, prober *probe.Prober) {
+	prober.Repeat(ctx, reviewInterval, func() time.Duration {
 		var checks []proxyreg.PortCheck
-		w, began := s.ownFacts(), time.Now()
+		w := s.ownFacts()
 		if s.do(ctx, func(lp *loop) {
 			lp.shareTimelines(time.Now())
 			lp.noteOnsets(w)
 			checks = lp.proxies.DuePortChecks()
 		}) != nil {
-			return
+			return reviewInterval
 		}
 		for batch := range slices.Chunk(checks, maxPortChecks) {
-			errs := make([]error, len(batch))
+			results := make([]probe.Result, len(batch))
 			var wg sync.WaitGroup
-			for i := range batch {
-				wg.Go(func() { errs[i] = healthcheck.CheckPort(ctx, s.dialPlain, batch[i].Addr) })
+			for i, c := range batch {
+				wg.Go(func() {
+					results[i] = probe.Probe{Addr: c.Addr, Timeout: healthcheck.Timeout, Dial: s.dialPlain}.Run(ctx)
+				})
 			}
 			wg.Wait()
-			_ = s.do(ctx, func(lp *loop) { lp.recordPortChecks(batch, errs, began) }) // fails only at shutdown
+			_ = s.do(ctx, func(lp *loop) { lp.recordPortChecks(batch, results) }) // fails only at shutdown
 		}
-	}
+		return reviewInterval
+	})
 }
 
-func (lp *loop) recordPortChecks(checks []proxyreg.PortCheck, errs []error, began time.Time) {
+func (lp *loop) recordPortChecks(checks []proxyreg.PortCheck, results []probe.Result) {
 	for i, c := range checks {
-		switch err := errs[i]; {
-		case err == nil:
+		switch r := results[i]; {
+		case r.Err == nil:
 			c.Succeeded()
-		case healthcheck.IsLocalFault(err):
+		case r.LocalFault():
 			if c.EverSucceeded() { // otherwise this host may merely lack IPv6 or a route
-				lp.s.signals.Record(info.SignalLocalPorts, info.SignalWarning, info.Example{Text: healthcheck.DescribeLocalFault(err) + " (to " + c.Addr + ")"})
+				lp.s.signals.Record(info.SignalLocalPorts, info.SignalWarning, info.Example{Text: r.Reason() + " (to " + c.Addr + ")"})
 			}
-		case !lp.m.StalledSince(began):
-			c.Failed(client.Reason(err))
+		case !lp.m.StalledSince(r.Began):
+			c.Failed(r.Reason())
 		}
 	}
 }

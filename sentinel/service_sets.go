@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/failover"
+	"github.com/vedette-ha/vedette/internal/probe"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/internal/topology"
 	"github.com/vedette-ha/vedette/sentinel/internal/healthcheck"
@@ -55,7 +56,7 @@ func (lp *loop) serviceOf(name string) *setService {
 // reviewSet tracks the proxies of a replica set, and reports faults to the peers.
 func (lp *loop) reviewSet(m *failover.Master, now time.Time) {
 	set := lp.serviceOf(m.Name)
-	if now.Sub(set.reviewedAt) < healthcheck.SuspectInterval {
+	if now.Sub(set.reviewedAt) < probe.SuspectInterval {
 		return
 	}
 	set.reviewedAt = now

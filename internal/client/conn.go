@@ -136,6 +136,11 @@ func (o *tlsMismatchReader) Read(p []byte) (int, error) {
 // [resp.DefaultReaderLimits].
 func New(nc net.Conn, lim resp.ReaderLimits) *Conn { return newConn(nc, nc, lim, 0) }
 
+// NewSize is like [New], with [Options.BufferBytes].
+func NewSize(nc net.Conn, lim resp.ReaderLimits, bufferBytes int) *Conn {
+	return newConn(nc, nc, lim, bufferBytes)
+}
+
 func newConn(nc net.Conn, in io.Reader, lim resp.ReaderLimits, bufferBytes int) *Conn {
 	if lim == (resp.ReaderLimits{}) {
 		lim = resp.DefaultReaderLimits()

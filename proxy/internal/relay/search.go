@@ -5,12 +5,14 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"net"
 	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/client"
+	"github.com/vedette-ha/vedette/internal/probe"
 	"github.com/vedette-ha/vedette/internal/proxymsg"
 	"github.com/vedette-ha/vedette/internal/resp"
 )
@@ -53,16 +55,20 @@ type outcome struct {
 func (d *Dialer) Run(ctx context.Context) {
 	s := searcher{Dialer: d, refusals: map[string]refusal{}}
 	defer s.probing.Wait()
-	recheck := time.NewTicker(recheckInterval)
-	defer recheck.Stop()
+	var recheck <-chan time.Time       // nil while the direct route works
 	directProbes := make(chan outcome) // in the background, so that they delay no search
 	for {
+		if _, route, failing := d.current(); route == direct && !failing {
+			recheck = nil
+		} else if recheck == nil {
+			recheck = time.Tick(recheckInterval)
+		}
 		select {
 		case <-d.doubts:
 			if p, route, _ := d.current(); p.addr != "" {
 				s.search(ctx, p, route)
 			}
-		case <-recheck.C:
+		case <-recheck:
 			if p, route, failing := d.current(); failing {
 				s.search(ctx, p, route)
 			} else if route != direct {
@@ -85,13 +91,8 @@ func (d *Dialer) current() (p *path, route string, failing bool) {
 
 // probe opens and closes a connection.
 func (d *Dialer) probe(ctx context.Context, route, addr string, timeout time.Duration) error {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
-	nc, err := d.connect(ctx, route, addr)
-	if err == nil {
-		nc.Close()
-	}
-	return err
+	dial := func(ctx context.Context, _, addr string) (net.Conn, error) { return d.connect(ctx, route, addr) }
+	return probe.Probe{Addr: addr, Timeout: timeout, Dial: dial}.Run(ctx).Err
 }
 
 // considerReturn counts a probe of the direct route, and returns to that route once it is stable.

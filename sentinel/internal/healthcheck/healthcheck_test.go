@@ -4,9 +4,7 @@ import (
 	"context"
 	"io"
 	"net"
-	"strconv"
 	"strings"
-	"sync/atomic"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -19,7 +17,7 @@ import (
 // scripted returns a target whose dial fails with err, or else reaches a server that sends replies.
 func scripted(replies string, err error) *Target {
 	return &Target{
-		Addr: "10.0.0.1:6379", InfoCommand: "INFO",
+		Addr: "10.0.0.1:6379", InfoCommand: "INFO", LastIP: func(host string) string { return host },
 		Login: func() ([]link.Opening, []any) { return nil, []any{"CLIENT", "SETNAME", "check"} },
 		Dial: func(context.Context, string, string) (net.Conn, error) {
 			if err != nil {
@@ -56,7 +54,7 @@ func TestVerdicts(t *testing.T) {
 			c := v.Begin(time.Now())
 			tc.target.Run(t.Context(), c)
 			if got := v.Finish(c, time.Now(), LinkState{Responsive: true, RunID: strings.Repeat("a", 40), Stalled: tc.stalled}); got != tc.want {
-				t.Errorf("%s: %+v (%v), want %+v", name, got, c.err, tc.want)
+				t.Errorf("%s: %+v (%v), want %+v", name, got, c.Err, tc.want)
 			}
 		})
 	}
@@ -71,20 +69,6 @@ func TestFailedLoginDelaysTheNextCheck(t *testing.T) {
 		v.Finish(c, now, LinkState{Responsive: true})
 		if v.LockedOut() == "" || v.Begin(now.Add(MinInterval)) != nil || v.Begin(now.Add(authRetryInterval)) == nil {
 			t.Errorf("locked out: %q; next check after %v", v.LockedOut(), v.notBefore.Sub(now))
-		}
-	})
-}
-
-func TestExpeditedChecksAreBounded(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s, nodes := Schedule{Origin: time.Now()}, make([]Node, 2*expeditedPerSecond)
-		var due atomic.Int64
-		for i := range nodes {
-			s.Start(&nodes[i], strconv.Itoa(i), len(nodes), func() { due.Add(1) })
-			s.Expedite(&nodes[i], time.Now(), time.Millisecond)
-		}
-		if time.Sleep(2 * time.Millisecond); due.Load() != expeditedPerSecond {
-			t.Errorf("%d checks were expedited", due.Load())
 		}
 	})
 }

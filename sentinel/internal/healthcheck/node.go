@@ -6,6 +6,7 @@ import (
 	"github.com/vedette-ha/vedette/failover"
 	"github.com/vedette-ha/vedette/internal/diagnosis"
 	"github.com/vedette-ha/vedette/internal/info"
+	"github.com/vedette-ha/vedette/internal/probe"
 	"github.com/vedette-ha/vedette/internal/topology"
 )
 
@@ -21,8 +22,7 @@ type Node struct {
 
 	commands *commandSample // nil unless a Redis server has been slow
 
-	timer     *time.Timer // nil for a sentinel
-	due       time.Time
+	Timer     *probe.Timer // of the next check; nil for a sentinel
 	checks    int
 	checking  bool
 	checkedAt time.Time // when the last check began
@@ -72,7 +72,7 @@ func (v *Node) Begin(now time.Time) *Check {
 		return nil
 	}
 	v.checking, v.checks = true, v.checks+1
-	return &Check{number: v.checks, Began: now}
+	return &Check{number: v.checks}
 }
 
 // LinkState describes the established link at the end of a check.
@@ -98,7 +98,7 @@ func (v *Node) Finish(c *Check, now time.Time, l LinkState) (verdict Verdict) {
 	if !l.Responsive || v.linkedAt.After(c.Began) || l.InfoAt.Before(v.linkedAt) {
 		return Verdict{} // the process may have been replaced meanwhile
 	}
-	if c.err == nil {
+	if c.Err == nil {
 		v.lockedOut = c.lockedOut
 	}
 	if c.authFailed {
@@ -179,7 +179,7 @@ func (v *Node) CommandCause(now time.Time) (cause string, refresh bool) {
 	if v.commands == nil || now.Sub(v.commands.askedAt) > info.DelayWindow {
 		v.commands = &commandSample{}
 	}
-	if refresh = now.Sub(v.commands.askedAt) >= SuspectInterval; refresh {
+	if refresh = now.Sub(v.commands.askedAt) >= probe.SuspectInterval; refresh {
 		v.commands.askedAt = now
 	}
 	return v.commands.cause, refresh
