@@ -80,13 +80,9 @@ func restartProxy(f *hosts.Fleet, l *proxyLoad, host string) {
 	f.T.Helper()
 	// The proxy's counters cannot show a close at its exit, so ask the kernel for the sockets of 127.0.0.1:6379.
 	sockets := func() (inodes []string) {
-		for line := range strings.Lines(f.Run("ssh " + host + " cat /proc/net/tcp")) {
-			const established = "01"
-			if s := strings.Fields(line); len(s) > 9 && s[1] == "0100007F:18EB" && s[3] == established && s[9] != "0" {
-				inodes = append(inodes, s[9])
-			}
-		}
-		return inodes
+		table := f.Run(hosts.On(host, "ss -Hnte state established src 127.0.0.1:6379 | grep -o ino:[1-9][0-9]* | xargs"))
+		// The list is no snapshot. It can repeat a socket while others are being opened.
+		return slices.Compact(slices.Sorted(strings.FieldsSeq(table)))
 	}
 	survivors := func(earlier []string) []string {
 		l.awaitProgress()
