@@ -4,12 +4,20 @@
 set -u
 
 failed=
+logs=$(mktemp -d)
+trap 'rm -rf "$logs"' EXIT
 # try NAME COMMAND... runs one stage.
 try() {
 	name=$1
 	shift
 	echo "$name:"
-	"$@" || failed="$failed, $name"
+	rm -f "$logs/passed"
+	{ "$@" 2>&1 && touch "$logs/passed"; } | tee "$logs/stage"
+	test -e "$logs/passed" && return
+	failed="$failed, $name"
+	# Later stages and the hosts' journals would bury the reason.
+	grep -E -e '--- FAIL|^FAIL.|FAILED|^panic:' "$logs/stage" | head -n 5 >>"$logs/reasons"
+	sed '/: the journal of /q' "$logs/stage" | grep -vE '^(ok|\?|===|\[)' | tail -n 12 >>"$logs/reasons"
 }
 
 try 'integration' $MAKE --no-print-directory test-integration
@@ -24,4 +32,4 @@ try 'simulator' env $ONE_BUILD -timeout 30m ./integration/sim -run '^Test(Seeds|
   -args -long -from 31 -seeds 15 -noloss-seeds 15 -member-seeds 5 -pod-seeds 5 -comeback-seeds 15
 try 'chaos' $MAKE --no-print-directory chaos BINARY=vedette MODE=default,no-loss,witness,cluster,supervised,shards,proxy RESTORES=4 CHAOSFLAGS='-sample -parallel 2'
 
-test -z "$failed" || { echo "failed: ${failed#, }"; exit 1; }
+test -z "$failed" || { cut -c -300 "$logs/reasons"; echo "failed: ${failed#, }"; exit 1; }
