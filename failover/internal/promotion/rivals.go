@@ -61,7 +61,7 @@ func (j *Judge) starting(n *monitor.Server) bool {
 	case n.HasLiveInfo():
 		return n.Info.Loading || n.LastClass == monitor.ReplyLoading
 	}
-	return n.LastValid.After(n.ChangedAt)
+	return n.LastValid.After(n.ChangedAt) && (n.LastClass == monitor.ReplyLoading || j.Now().Sub(n.ChangedAt) < absentGrace)
 }
 
 // NewerDataMayExist reports whether any server, even one no longer monitored, may have newer data than

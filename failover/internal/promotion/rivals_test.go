@@ -19,7 +19,8 @@ func TestRestartedReplicaAwaitsStartingServers(t *testing.T) {
 		"reports loading": func(n *monitor.Server) {
 			n.Info, n.InfoAt, n.InfoSentAt = info.Server{Loading: true, RunID: "new", ReplID: "bbbb"}, baseTime, baseTime
 		},
-		"absent": func(n *monitor.Server) { n.Up, n.SDown.Down = false, true },
+		"refuses INFO": func(n *monitor.Server) { n.ChangedAt = baseTime.Add(-time.Hour) },
+		"absent":       func(n *monitor.Server) { n.Up, n.SDown.Down = false, true },
 	}
 	for stage, edit := range stages {
 		for _, addr := range []info.Addr{addr1, addr3} {
@@ -36,7 +37,8 @@ func TestRestartedReplicaAwaitsStartingServers(t *testing.T) {
 				other.Up, other.ChangedAt, other.LastValid, other.LastReply = true, baseTime.Add(-time.Millisecond), baseTime, baseTime
 				edit(other)
 				want := Unverified
-				if waited > j.Settings().FailoverTimeout || stage == "absent" && waited > absentGrace {
+				if waited > j.Settings().FailoverTimeout || (stage == "absent" || stage == "refuses INFO") && waited > absentGrace ||
+					stage == "refuses INFO" && addr == addr1 { // a serving master can update the replica
 					want = Eligible
 				}
 				if got := j.AgainstRivals(n); got != want {
