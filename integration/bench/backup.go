@@ -35,7 +35,7 @@ func backupSteps() []backupStep {
 		{"to-full", "`restore` into a server with the dataset", false, (*f).restoreToFull, (*f).startOnRDB},
 		{"to-set", "`restore` into a master with two replicas", false, (*f).restoreToSet, (*f).startOnRDB},
 		{"run", "`backup run`, until its first backup is verified", true, (*f).run, nil},
-		{"replay", "`restore --to-dir` with stream replay", false, (*f).replay, (*f).startOnRDB},
+		{"replay", "`restore --to-dir` with a replay of 20,000 writes", false, (*f).replay, (*f).startOnRDB},
 	}
 }
 
@@ -380,5 +380,5 @@ func reportBackup(t *table, j *journal, cases []benchCase) {
 		}
 	}
 	t.note("Baselines: `redis-cli --rdb - | zstd > file` from the same server for `create`, starting a server on the RDB file for `restore`, and the same load without `backup run` for SET. " +
-		"Peak RSS is the maximum of all runs. The replayed stream has 20,000 writes, and only their keys are loaded into the restoring process.")
+		"Peak RSS is the maximum of all runs.")
 }
