@@ -19,7 +19,7 @@ $GO test -c -o bin/sim.test ./integration/sim
 		-test.timeout 24h -operate-seeds $SEEDS -proxy-seeds $SEEDS -comeback-seeds $SEEDS -seeds $SEEDS \
 		-noloss-seeds $SEEDS -member-seeds $SEEDS -shard-seeds $SEEDS -pod-seeds $SEEDS -from $FROM -report 1m
 )
-$GO test -tags failpoints -run Failpoints ./integration/sim ./server
+$GO test -tags failpoints -run Failpoints ./server
 env $RACE "$@"
 VEDETTE_TEST_IO_THREADS=3 env $ONE_BUILD -timeout 30m -skip CostGrows $E2E
 VEDETTE_TEST_IO_THREADS=random env $ONE_BUILD -timeout 1h -skip CostGrows $E2E ./server

@@ -22,7 +22,7 @@ try() {
 
 try 'integration' $MAKE --no-print-directory test-integration
 try 'race detector' env $RACE ./server ./proxy "$@" # the slowest packages start first
-try 'failpoints' env $ONE_BUILD -tags failpoints -run Failpoints ./replication ./failover/... ./sentinel ./server/cluster ./server/keyspace
+try 'failpoints' env $ONE_BUILD -tags failpoints -run Failpoints ./replication ./failover/... ./sentinel ./server/cluster ./server/keyspace ./integration/sim
 try 'versitygw' $MAKE --no-print-directory bin/versitygw
 try 'object stores' env $ONE_BUILD ./backup/internal/objects -run '^TestLong' -args -long
 try 'long integration' env $ONE_BUILD -timeout 30m $E2E -run '^Test(Long|Random|KilledAtAnyInstant)' \

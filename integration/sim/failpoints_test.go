@@ -49,15 +49,14 @@ func TestFailpointsViolateInvariants(t *testing.T) {
 // The simulator detects seeded bugs that lose writes during slot migration.
 func TestFailpointsOfMovesAreFound(t *testing.T) {
 	for m, test := range map[failpoint.Bug]string{
-		failpoint.OpenHold: "ShardSeeds", failpoint.GiveUpHold: "ShardSeeds", failpoint.BareTarget: "MigrationWaitsForInSyncReplicas",
+		failpoint.OpenHold:   "MigrationAwaitsTheSentinels",
+		failpoint.GiveUpHold: "MigrationAwaitsTheSentinels",
+		failpoint.BareTarget: "MigrationWaitsForInSyncReplicas",
 	} {
 		t.Run(string(m), func(t *testing.T) {
-			for from := 1; from < 200; from += 10 {
-				if strings.Contains(m.Output("^Test"+test+"$", "-shard-seeds", "10", "-from", fmt.Sprint(from)), "not linearizable") {
-					return
-				}
+			if out := m.Output("^Test"+test+"$", "-record", t.TempDir()); !strings.Contains(out, string(invariant.OwnerHasAckedWrites)+" is violated") {
+				t.Errorf("seeded bug not detected: %s", out)
 			}
-			t.Error("seeded bug not detected")
 		})
 	}
 }

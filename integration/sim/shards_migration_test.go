@@ -51,6 +51,43 @@ func TestMigrationWaitsForInSyncReplicas(t *testing.T) {
 	}).checkLinearizable(t)
 }
 
+// Only the sentinels decide who owns the slots. Clients keep writing while that takes long, and while the source or
+// the target cannot learn the decision.
+func TestMigrationAwaitsTheSentinels(t *testing.T) {
+	for i, side := range []string{"source", "target"} {
+		runParallel(t, side, func(t *testing.T) {
+			withShards(t, 1, func(s *shards) {
+				s.awaitWrites()
+				others := []string{s.nodes[1-i].host.IP(), s.nodes[3-i].host.IP(), s.nodes[5-i].host.IP()}
+				for _, x := range s.sentinels {
+					s.net.Delay(s.nodes[0].host.IP(), x.host().IP(), 100*time.Millisecond, 0)
+					others = append(others, x.host().IP())
+				}
+				s.migrate()
+				s.await(settleTime, "request to commit the migration", func() string {
+					v, _ := s.client.do(context.Background(), s.nodes[0].addr(), "INFO")
+					_, request, _ := strings.Cut(v.Text(), "cluster_wish:")
+					if request, _, _ = strings.Cut(request, "\r"); !strings.HasSuffix(request, fmt.Sprint(" 0-", movingSlots-1)) {
+						return "the request is " + request
+					}
+					return ""
+				})
+				if side == "source" {
+					time.Sleep(200 * time.Millisecond) // until the sentinels' poll has arrived
+				}
+				for _, ip := range others {
+					for n := i; n < len(s.nodes); n += 2 {
+						s.net.CutOneWay(ip, s.nodes[n].host.IP())
+					}
+				}
+				time.Sleep(8 * time.Second)
+				s.clearFaults()
+				s.check()
+			}).checkLinearizable(t)
+		})
+	}
+}
+
 // pause sleeps for a random time, often short enough for the next fault to hit a running migration.
 func (s *shards) pause() {
 	limit := []time.Duration{20 * time.Millisecond, 500 * time.Millisecond, 3 * time.Second}[s.r.IntN(3)]
