@@ -2,6 +2,8 @@ package sentinel
 
 import (
 	"context"
+	"errors"
+	"syscall"
 	"time"
 
 	"github.com/vedette-ha/vedette/failover"
@@ -12,7 +14,7 @@ import (
 // subscription is the subscription to one data server's heartbeats. It is owned by the event loop.
 type subscription struct {
 	stop    context.CancelFunc
-	refused bool // the server does not send them to us
+	refused bool // the server does not send them to us, or its port was closed
 }
 
 // beatReport is a report of a subscription's listener.
@@ -41,7 +43,7 @@ func (n *nodeLinks) unsubscribe() {
 }
 
 // retryHeartbeats drops a refused subscription when the command link reconnects. The server may have been
-// upgraded, or the password changed.
+// restarted or upgraded, or the password changed. It must not rejoin the in-sync set while the listener backs off.
 func (n *nodeLinks) retryHeartbeats() {
 	if n.heartbeats != nil && n.heartbeats.refused {
 		n.unsubscribe()
@@ -79,6 +81,7 @@ func (lp *loop) handleBeat(r beatReport, now time.Time) {
 	case heartbeat.Denied:
 		ev.Refusal = "denies heartbeats to the sentinels: " + r.Err.Error()
 	default:
+		r.from.refused = r.from.refused || errors.Is(r.Err, syscall.ECONNREFUSED)
 		return
 	}
 	r.from.refused = ev.Refusal != ""

@@ -90,6 +90,24 @@ func TestDegradedLinks(t *testing.T) {
 	}
 }
 
+// The limit holds as soon as a restarted replica is in sync, however long the sentinels have been redialing it.
+func TestDegradedLinkAfterARestart(t *testing.T) {
+	for down := 1600 * time.Millisecond; down < 2600*time.Millisecond; down += 250 * time.Millisecond {
+		t.Run(down.String(), func(t *testing.T) {
+			withReferenceTiming(t, 1, func(c *cluster, a *application) {
+				c.kill("n2")
+				time.Sleep(down)
+				c.startProcess("n2", "")
+				c.awaitInSync(3)
+				c.degrade("n1", allHosts, memnet.Degradation{MTU: 1400})
+				defer time.AfterFunc(4500*time.Millisecond, c.net.HealAll).Stop()
+				a.queueValue(2000)
+				c.wantPause(a, 4500*time.Millisecond, 2800*time.Millisecond, "isolated")
+			})
+		})
+	}
+}
+
 // A master whose link loses many packets is soon replaced, although its heartbeats keep arriving.
 func TestLossyMasterSeeds(t *testing.T) {
 	eachSeed(t, max(2, *noLossSeeds/10), func(t *testing.T, seed uint64) {
