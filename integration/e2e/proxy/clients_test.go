@@ -80,7 +80,7 @@ func restartProxy(f *hosts.Fleet, l *proxyLoad, host string) {
 	f.T.Helper()
 	// The proxy's counters cannot show a close at its exit, so ask the kernel for the sockets of 127.0.0.1:6379.
 	sockets := func() (inodes []string) {
-		table := f.Run(hosts.On(host, "ss -Hnte state established src 127.0.0.1:6379 | grep -o ino:[1-9][0-9]* | xargs"))
+		table := f.Run(hosts.On(host, "ss -Hnte state established src 127.0.0.1:6379 2>&1 | grep -o ino:[1-9][0-9]* | xargs"))
 		// The list is no snapshot. It can repeat a socket while others are being opened.
 		return slices.Compact(slices.Sorted(strings.FieldsSeq(table)))
 	}
