@@ -37,6 +37,14 @@ type claiming struct {
 	warnDue       time.Time // rate-limits -failover-abort-not-elected
 }
 
+// backOff delays the next attempt after the abort of an automatic failover.
+func (q *Sequence) backOff(b state.Abort) {
+	if b.IsFailure() {
+		q.claiming.notBefore = q.Now().Add(retryDelay(q.Agreed.Failed, q.Settings()))
+	}
+	q.claiming.lackedReplica = b.Why == abortNoReplica
+}
+
 // BackoffEnd returns the earliest start of the next automatic failover.
 func (q *Sequence) BackoffEnd() time.Time { return q.claiming.notBefore }
 

@@ -196,10 +196,9 @@ func (q *Sequence) MasterChanged() {
 func (q *Sequence) ClaimEnded(old *state.Attempt, cause state.Body) {
 	switch b := cause.(type) {
 	case state.Abort:
-		if b.IsFailure() {
-			q.claiming.notBefore = q.Now().Add(retryDelay(q.Agreed.Failed, q.Settings()))
+		if !old.Manual { // a planned failover is not retried, and its master may have just failed
+			q.backOff(b)
 		}
-		q.claiming.lackedReplica = b.Why == abortNoReplica
 		if q.run != nil {
 			q.host.MasterEvent(monitor.Warning, "-failover-abort-"+b.Why)
 		}
