@@ -96,7 +96,7 @@ func (m *Machine) leaveMasterHost(reached int) {
 	}
 	l.minExposure = min(l.minExposure, exposure)
 	held := m.quorum.Appointed && exposure == l.minExposure && m.now().Sub(m.leaderSince) < appointmentHold
-	busy := func(w *watch) bool { return w.Claim() != nil || w.queued != nil || w.waiting || w.Master.SDown.Down }
+	busy := func(w *watch) bool { return w.Claim() != nil || w.hasRequest() || w.Master.SDown.Down }
 	if exposure == 0 || held || m.now().Before(l.transferDue) || slices.ContainsFunc(m.watches, busy) {
 		return
 	}

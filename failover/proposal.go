@@ -37,6 +37,7 @@ func (w *watch) Propose(b Body) bool {
 	if !w.CanPropose() {
 		return false
 	}
+	w.m.replyToRequest(w, NotAgreed) // if its proposal has timed out, the outcome will be ignored
 	c := w.m.command(b)
 	_, claim := b.(Claim)
 	w.proposal = proposal{id: c.ID, at: w.Now(), claim: claim}
@@ -89,11 +90,15 @@ func (m *Machine) completeProposal(w *watch, id string, r Result) {
 		return
 	}
 	w.seq.StopClaiming()
-	if r.OK() {
+	switch request := w.proposed; {
+	case r.OK():
 		m.replyToRequest(w, "")
-		return
+	case request != nil && w.attemptUndecided():
+		w.proposed = nil
+		m.failoverRequest(*request)
+	default:
+		m.replyToRequest(w, inProgress)
 	}
-	m.replyToRequest(w, inProgress)
 }
 
 // completeReplayedProposals completes the proposals that were applied through a snapshot or log replay,

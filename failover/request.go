@@ -16,8 +16,8 @@ const (
 	redialWait     = 300 * time.Millisecond // time to reconnect to a server that has returned
 )
 
-// TurnLimit is how long a [FailoverRequest] may wait for a Raft election or for another in-flight
-// proposal for the same master.
+// TurnLimit is how long a [FailoverRequest] may wait for a Raft election, for another in-flight
+// proposal for the same master, or for an automatic failover to select its target.
 const TurnLimit = 2 * time.Second
 
 // queuedRequest is a request that waits for fresh INFO or for a chance to be proposed.
@@ -42,7 +42,7 @@ func (m *Machine) failoverRequest(ev FailoverRequest) {
 		m.emit(Answer{Token: ev.Token, Err: noQuorum})
 		return
 	}
-	if m.quorum.Leader == "" && w.queued == nil {
+	if m.quorum.Leader == "" && w.queued == nil || !w.hasRequest() && w.attemptUndecided() {
 		m.queueRequest(w, ev)
 		return
 	}
@@ -51,19 +51,25 @@ func (m *Machine) failoverRequest(ev FailoverRequest) {
 		return
 	}
 	if refusal == "" && !w.Propose(w.seq.ManualClaim(ev.Wanted, ev.Coordinated)) {
-		if !w.proposal.claim {
-			m.queueRequest(w, ev)
-			return
-		}
-		refusal = inProgress
+		m.queueRequest(w, ev)
+		return
 	}
 	if refusal != "" {
 		m.emit(Propose{Command: m.command(m.refusal(w, &Attempt{Manual: true, Wanted: ev.Wanted}, refusal))})
 		m.emit(Answer{Token: ev.Token, Err: refusal})
 		return
 	}
-	w.token, w.waiting = ev.Token, true
+	w.proposed = &ev
 	w.seq.SetDrainPending(ev.Drain)
+}
+
+func (w *watch) hasRequest() bool { return w.proposed != nil || w.queued != nil }
+
+// attemptUndecided reports whether an automatic failover has yet to select its target. It may find none, and
+// recur until a request permits another zone or a loss of data.
+func (w *watch) attemptUndecided() bool {
+	c := w.Claim()
+	return c != nil && !c.Manual && c.Step == StepClaimed
 }
 
 func (m *Machine) drained(ev Drained) {
@@ -73,12 +79,15 @@ func (m *Machine) drained(ev Drained) {
 	}
 }
 
-// queueRequest defers a request during a Raft election, or while an unrelated proposal such as a
-// setting is in flight. Both usually take less than a second.
+// queueRequest defers a request for at most [TurnLimit].
 func (m *Machine) queueRequest(w *watch, ev FailoverRequest) {
 	limit := ev.At.Add(TurnLimit + m.quorum.Slack)
 	if !m.now().Before(limit) {
-		m.emit(Answer{Token: ev.Token, Err: noQuorum})
+		refusal := noQuorum
+		if m.quorum.Leader != "" && w.Claim() != nil {
+			refusal = inProgress
+		}
+		m.emit(Answer{Token: ev.Token, Err: refusal})
 		return
 	}
 	w.queued = &queuedRequest{request: ev, since: ev.At}
@@ -87,7 +96,7 @@ func (m *Machine) queueRequest(w *watch, ev FailoverRequest) {
 
 // requestError returns the error reply for a failover request, or "" if it may start.
 func (m *Machine) requestError(w *watch, ev *FailoverRequest) string {
-	if w.Claim() != nil || w.waiting || w.queued != nil {
+	if w.Claim() != nil || w.hasRequest() {
 		return inProgress
 	}
 	return m.preconditionError(w, ev)
@@ -136,16 +145,16 @@ const NotAgreed = "NOQUORUM No majority of sentinels answered in time, try again
 // replyToRequest replies to the SENTINEL FAILOVER request that is waiting for its Raft proposal, if
 // any.
 func (m *Machine) replyToRequest(w *watch, err string) {
-	if w.waiting {
-		w.waiting = false
-		m.emit(Answer{Token: w.token, Err: err})
+	if request := w.proposed; request != nil {
+		w.proposed = nil
+		m.emit(Answer{Token: request.Token, Err: err})
 	}
 }
 
 // refreshForRequest queues a request and refreshes INFO on all nodes, once per request. It reports
 // whether it queued the request.
 func (m *Machine) refreshForRequest(w *watch, ev *FailoverRequest) bool {
-	if ev.refreshed || w.Claim() != nil || w.waiting || w.queued != nil {
+	if ev.refreshed || w.Claim() != nil || w.hasRequest() {
 		return false
 	}
 	w.queued = &queuedRequest{request: *ev, since: m.now()}
@@ -154,7 +163,8 @@ func (m *Machine) refreshForRequest(w *watch, ev *FailoverRequest) bool {
 	return true
 }
 
-// resumeRequest retries the queued request once a replica is eligible or the INFO refresh has ended.
+// resumeRequest retries the queued request once a replica is eligible or the INFO refresh has ended. The
+// request must not outlast a failover that has a target, or it would replace the new master too.
 func (m *Machine) resumeRequest(w *watch) {
 	q := w.queued
 	if q == nil {
@@ -162,7 +172,8 @@ func (m *Machine) resumeRequest(w *watch) {
 	}
 	limit := q.since.Add(refreshTimeout)
 	best := w.judge.Best(promotion.Request{Wanted: q.request.Wanted})
-	if m.now().Before(limit) && (best == nil || best.InfoSentAt.Before(q.since)) && !m.refreshedSince(w, q.since) {
+	overtaken := w.Claim() != nil && !w.attemptUndecided()
+	if !overtaken && m.now().Before(limit) && (best == nil || best.InfoSentAt.Before(q.since)) && !m.refreshedSince(w, q.since) {
 		w.WakeAt(limit)
 		return
 	}

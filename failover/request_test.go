@@ -1,6 +1,7 @@
 package failover
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -45,6 +46,15 @@ func TestRequestWaitsForInFlightProposal(t *testing.T) {
 		b.step(ProposalFailed{At: b.now, ID: b.m.watch("m").proposal.id})
 		if got := formatActions[Answer](b.all); got != "{7 "+NotAgreed+"}" {
 			t.Errorf("reply = %q", got)
+		}
+	})
+	t.Run("claim proposal is replaced after its timeout", func(t *testing.T) {
+		b, other := begin(t)
+		b.step(Committed{At: b.now, Index: 2, Command: other})
+		b.runFor(baseProposalTimeout + time.Second)
+		w := b.m.watch("m")
+		if w.Propose(other.Body); w.hasRequest() {
+			t.Error("the request is still pending, so that later ones would get INPROG")
 		}
 	})
 	t.Run("other proposal hangs", func(t *testing.T) {
@@ -117,5 +127,42 @@ func TestUnsuitableTarget(t *testing.T) {
 	b.step(FailoverRequest{At: b.now, Master: "m", Token: 2, refreshed: true})
 	if got, want := formatActions[Answer](b.got), "{2 NOGOODSLAVE No suitable replica to promote}"; got != want {
 		t.Errorf("reply = %s, want %s", got, want)
+	}
+}
+
+// requestSetup begins the script of a deployment whose master is ODOWN one second after it is killed.
+const requestSetup = `sentinels 3
+master 10.0.0.1:6379 zone=a
+replica 10.0.0.2:6379 zone=b
+replica 10.0.0.3:6379 zone=b
+set down-after-milliseconds 1000
+set failover-timeout 10000
+`
+
+// Automatic attempts that find no eligible replica recur while the operator tries to end the outage. They
+// must not reject that request, whenever and wherever it arrives. Nor may a request add a second failover to
+// an attempt that succeeds.
+func TestRequestDuringAnAutomaticAttempt(t *testing.T) {
+	for _, setting := range []string{"", "set exclude-zones b\n"} {
+		for _, sentinel := range []string{"s1", "s2"} {
+			for at := 3995; at <= 4010; at++ {
+				out := runScript(t, fmt.Sprintf("%s%s----\n\nat 3s kill 10.0.0.1:6379\nat %dms failover %s zone=b\nuntil 8s\n----",
+					requestSetup, setting, at, sentinel))
+				switches, replies := strings.Count(out, "s1 publish +switch-master"), strings.Count(out, " answer ")
+				if accepted := strings.Contains(out, " answer OK"); switches != 1 || replies != 1 || setting != "" && !accepted {
+					t.Errorf("%q, request to %s at %d ms: %d failovers, %d replies, accepted: %t", setting, sentinel, at, switches, replies, accepted)
+				}
+			}
+		}
+	}
+}
+
+// A master may exit during the handover that it asked for. The abort must not delay the automatic failover.
+func TestAbortedRequestCausesNoBackoff(t *testing.T) {
+	for _, sentinel := range []string{"s1", "s2"} {
+		out := runScript(t, requestSetup+"----\n\nat 4s failover "+sentinel+" coordinated\nat 4001ms kill 10.0.0.1:6379\nuntil 5200ms\n----")
+		if !strings.Contains(out, "-failover-abort-master-timeout") || !strings.Contains(out, "+switch-master") {
+			t.Errorf("want an abort, and a new master within 200 ms of ODOWN:\n%s", out)
+		}
 	}
 }

@@ -30,9 +30,8 @@ type watch struct {
 	proposal proposal // in-flight Raft proposal; at most one per master
 
 	// SENTINEL FAILOVER; see request.go.
-	token   uint64         // token of the request whose proposal is in flight
-	waiting bool           // token is valid
-	queued  *queuedRequest // request not yet proposed, or nil
+	proposed *FailoverRequest // request whose proposal is in flight, or nil
+	queued   *queuedRequest   // request not yet proposed, or nil
 
 	// What holds back an automatic failover; see suppress.go.
 	refused string      // why no failover started, as recorded during the current ODOWN
