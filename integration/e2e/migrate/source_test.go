@@ -115,8 +115,18 @@ func TestLongMigrateChecksMemory(t *testing.T) {
 	set.MustTool(nil, "config", "set", "maxmemory", "50mb")
 	run := set.StartTool("migrate", "run", source.Addr())
 	awaitExit(t, run, 1, "the target's limit is 52.4 MB")
-	awaitOutput(t, run, `Not imported: only --import-settings sets maxmemory "0"`)
+	awaitExit(t, set.StartTool("migrate", "run", source.Addr(), "--import-settings", "--until", "check"), 1, "the target's limit is 52.4 MB")
+	want(t, source, "CONFIG SET maxmemory 500mb", "OK")
+	awaitExit(t, set.StartTool("migrate", "run", source.Addr()), 1, `Not imported: only --import-settings sets maxmemory "524288000"`)
 	set.MustTool(nil, "migrate", "run", source.Addr(), "--import-settings", "--until", "check")
+}
+
+func TestLongMigrateKeepsTheLimitOfTheTarget(t *testing.T) {
+	set, source := startSampledSides(t, "maxmemory-policy allkeys-lru", "timeout 300")
+	set.MustTool(nil, "config", "set", "maxmemory", "50mb")
+	set.MustTool([]string{"the target keeps its 52.4 MB", `sets timeout "300"`}, "migrate", "run", source.Addr(), "--import-settings", "--until", "verified")
+	awaitInfo(t, masterOf(set), "maxmemory:52428800")
+	awaitInfo(t, masterOf(set), "maxmemory_policy:noeviction")
 }
 
 func TestLongMigrateUnwritableConfiguration(t *testing.T) {
