@@ -32,17 +32,27 @@ func retryDelay(failed int, s *state.Settings) time.Duration {
 // claiming is the state of this sentinel's attempts to start an automatic failover.
 type claiming struct {
 	notBefore     time.Time // backoff after an abort
+	ignoredAborts int       // state.Master.Failed after the last aborted planned failover
 	lackedReplica bool      // the last abort was for lack of an eligible replica
 	since         time.Time // when this sentinel began trying to become failover leader
 	warnDue       time.Time // rate-limits -failover-abort-not-elected
 }
 
-// backOff delays the next attempt after the abort of an automatic failover.
-func (q *Sequence) backOff(b state.Abort) {
-	if b.IsFailure() {
-		q.claiming.notBefore = q.Now().Add(retryDelay(q.Agreed.Failed, q.Settings()))
+// backOff delays the next attempt after the abort of an automatic failover. A planned one is not retried, and
+// its master may have just failed, so it only restarts the doubling.
+func (q *Sequence) backOff(old *state.Attempt, b state.Abort) {
+	c, failed := &q.claiming, q.Agreed.Failed
+	if old.Manual {
+		c.ignoredAborts = failed
+		return
 	}
-	q.claiming.lackedReplica = b.Why == abortNoReplica
+	if b.IsFailure() {
+		if failed <= c.ignoredAborts { // the count was reset since
+			c.ignoredAborts = 0
+		}
+		c.notBefore = q.Now().Add(retryDelay(failed-c.ignoredAborts, q.Settings()))
+	}
+	c.lackedReplica = FoundNoReplica(b)
 }
 
 // BackoffEnd returns the earliest start of the next automatic failover.

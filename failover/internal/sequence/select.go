@@ -82,6 +82,12 @@ func (q *Sequence) abortWithoutReplica() state.Body {
 	return state.Abort{Stand: q.precondition(), Why: abortNoReplica, Candidates: q.candidates()}
 }
 
+// FoundNoReplica reports whether b aborts a failover for lack of an eligible replica.
+func FoundNoReplica(b state.Body) bool {
+	abort, _ := b.(state.Abort)
+	return abort.Why == abortNoReplica
+}
+
 // noteChoice remembers what the switch will record about the choice.
 func (q *Sequence) noteChoice() {
 	best := q.best()

@@ -196,9 +196,7 @@ func (q *Sequence) MasterChanged() {
 func (q *Sequence) ClaimEnded(old *state.Attempt, cause state.Body) {
 	switch b := cause.(type) {
 	case state.Abort:
-		if !old.Manual { // a planned failover is not retried, and its master may have just failed
-			q.backOff(b)
-		}
+		q.backOff(old, b)
 		if q.run != nil {
 			q.host.MasterEvent(monitor.Warning, "-failover-abort-"+b.Why)
 		}
