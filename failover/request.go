@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/failover/internal/promotion"
+	"github.com/vedette-ha/vedette/failover/internal/sequence"
 )
 
 // This file implements SENTINEL FAILOVER, and the handover that a master requests after SIGTERM.
@@ -94,6 +95,22 @@ func (m *Machine) queueRequest(w *watch, ev FailoverRequest) {
 	w.WakeAt(limit)
 }
 
+// rejectOutdatedRequest keeps a queued request from replacing a master that has just been promoted, or has
+// recovered. old is the state before cause.
+func (w *watch) rejectOutdatedRequest(old *Master, cause Body) {
+	ended := old.Claim != nil && w.Claim() == nil
+	if w.Agreed.Addr != old.Addr || ended && !sequence.FoundNoReplica(cause) {
+		w.rejectQueued(inProgress)
+	}
+}
+
+func (w *watch) rejectQueued(err string) {
+	if q := w.queued; q != nil {
+		w.queued = nil
+		w.m.emit(Answer{Token: q.request.Token, Err: err})
+	}
+}
+
 // requestError returns the error reply for a failover request, or "" if it may start.
 func (m *Machine) requestError(w *watch, ev *FailoverRequest) string {
 	if w.Claim() != nil || w.hasRequest() {
@@ -163,17 +180,19 @@ func (m *Machine) refreshForRequest(w *watch, ev *FailoverRequest) bool {
 	return true
 }
 
-// resumeRequest retries the queued request once a replica is eligible or the INFO refresh has ended. The
-// request must not outlast a failover that has a target, or it would replace the new master too.
+// resumeRequest retries the queued request once a replica is eligible or the INFO refresh has ended.
 func (m *Machine) resumeRequest(w *watch) {
 	q := w.queued
 	if q == nil {
 		return
 	}
+	if m.now().After(q.request.At.Add(TurnLimit + m.quorum.Slack + refreshTimeout)) {
+		w.rejectQueued(noQuorum) // this sentinel has stalled, and the client may have given up
+		return
+	}
 	limit := q.since.Add(refreshTimeout)
 	best := w.judge.Best(promotion.Request{Wanted: q.request.Wanted})
-	overtaken := w.Claim() != nil && !w.attemptUndecided()
-	if !overtaken && m.now().Before(limit) && (best == nil || best.InfoSentAt.Before(q.since)) && !m.refreshedSince(w, q.since) {
+	if m.now().Before(limit) && (best == nil || best.InfoSentAt.Before(q.since)) && !m.refreshedSince(w, q.since) {
 		w.WakeAt(limit)
 		return
 	}

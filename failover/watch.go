@@ -109,6 +109,7 @@ func (m *Machine) syncWatch(name string, cause Command) {
 		return
 	}
 	old := w.SetAgreed(master)
+	w.rejectOutdatedRequest(&old, cause.Body)
 	m.syncPause(w, &old)
 	w.noLoss.AnnounceInSyncChanges(&old)
 	if b, ok := cause.Body.(Refuse); ok {
