@@ -30,11 +30,12 @@ func (v *Survey) offer(ctx context.Context, masters shards, target *conn) error 
 	}
 	v.Settings, v.targetMaxMemory = map[string]string{}, info.Int(to["maxmemory"], 0)
 	if from["maxmemory"] == "0" && v.targetMaxMemory > 0 {
-		// The limit keeps the kernel from killing the target. The source's policy has never evicted a key.
-		delete(from, "maxmemory")
-		delete(from, "maxmemory-policy")
-		v.warn("directives", "maxmemory", fmt.Sprintf("the source has no limit, and the target keeps its %.1f MB with the policy %s: "+
-			"change them with vedette config set", float64(v.targetMaxMemory)/1e6, to["maxmemory-policy"]))
+		delete(from, "maxmemory")                     // the limit keeps the kernel from killing the target
+		if from["maxmemory-policy"] != "noeviction" { // it has evicted nothing so far
+			delete(from, "maxmemory-policy")
+		}
+		v.warn("directives", "maxmemory", fmt.Sprintf("the source has no limit, and the target keeps its %.1f MB, at which it "+
+			"refuses writes or evicts keys: review maxmemory and maxmemory-policy", float64(v.targetMaxMemory)/1e6))
 	}
 	for _, name := range strings.Fields("maxmemory maxmemory-policy notify-keyspace-events timeout proto-max-bulk-len") {
 		if value, ok := from[name]; ok && value != to[name] {

@@ -122,11 +122,13 @@ func TestLongMigrateChecksMemory(t *testing.T) {
 }
 
 func TestLongMigrateKeepsTheLimitOfTheTarget(t *testing.T) {
-	set, source := startSampledSides(t, "maxmemory-policy allkeys-lru", "timeout 300")
-	set.MustTool(nil, "config", "set", "maxmemory", "50mb")
+	set, source := startSampledSides(t, "timeout 300")
+	set.MustTool(nil, "config", "set", "maxmemory", "50mb", "maxmemory-policy", "volatile-ttl")
+	set.MustTool([]string{`sets maxmemory-policy "noeviction"`}, "migrate", "run", source.Addr(), "--import-settings", "--until", "check")
+	want(t, source, "CONFIG SET maxmemory-policy allkeys-lru", "OK")
 	set.MustTool([]string{"the target keeps its 52.4 MB", `sets timeout "300"`}, "migrate", "run", source.Addr(), "--import-settings", "--until", "verified")
 	awaitInfo(t, masterOf(set), "maxmemory:52428800")
-	awaitInfo(t, masterOf(set), "maxmemory_policy:noeviction")
+	awaitInfo(t, masterOf(set), "maxmemory_policy:volatile-ttl")
 }
 
 func TestLongMigrateUnwritableConfiguration(t *testing.T) {
