@@ -40,8 +40,8 @@ type claiming struct {
 
 // backOff delays the next attempt after the abort of an automatic failover. A planned one is not retried, and
 // its master may have just failed, so it only restarts the doubling.
-func (q *Sequence) backOff(old *state.Attempt, b state.Abort) {
-	c, failed := &q.claiming, q.Agreed.Failed
+func (c *claiming) backOff(rs *monitor.ReplicaSet, old *state.Attempt, b state.Abort) {
+	failed := rs.Agreed.Failed
 	if old.Manual {
 		c.ignoredAborts = failed
 		return
@@ -50,7 +50,7 @@ func (q *Sequence) backOff(old *state.Attempt, b state.Abort) {
 		if failed <= c.ignoredAborts { // the count was reset since
 			c.ignoredAborts = 0
 		}
-		c.notBefore = q.Now().Add(retryDelay(failed-c.ignoredAborts, q.Settings()))
+		c.notBefore = rs.Now().Add(retryDelay(failed-c.ignoredAborts, rs.Settings()))
 	}
 	c.lackedReplica = FoundNoReplica(b)
 }

@@ -196,7 +196,7 @@ func (q *Sequence) MasterChanged() {
 func (q *Sequence) ClaimEnded(old *state.Attempt, cause state.Body) {
 	switch b := cause.(type) {
 	case state.Abort:
-		q.backOff(old, b)
+		q.claiming.backOff(q.ReplicaSet, old, b)
 		if q.run != nil {
 			q.host.MasterEvent(monitor.Warning, "-failover-abort-"+b.Why)
 		}
