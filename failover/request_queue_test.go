@@ -105,19 +105,36 @@ func TestQueuedRequestExpiresDuringAStall(t *testing.T) {
 	s.wantRejected("NOQUORUM", 0)
 }
 
+func TestQueuedRequestGivesUpOnAnUndecidedAttempt(t *testing.T) {
+	s := newRequestScenario(t, "set exclude-zones b")
+	s.do("kill 10.0.0.1:6379")
+	s.await("s2", (*watch).attemptUndecided)
+	s.sentinel("s2").applied = 1 << 30 // it receives no entries
+	s.do("failover s2 zone=b")
+	s.wantRejected("INPROG", 0)
+}
+
 func TestAbortedRequestsDoNotLengthenTheBackoff(t *testing.T) {
-	s := newRequestScenario(t)
-	s.do("node 10.0.0.2:6379 lag=100000", "node 10.0.0.3:6379 lag=100000")
-	for range 4 {
-		s.runFor(time.Second)
-		s.do("failover s1 coordinated timeout=100ms")
-	}
-	s.await("s1", func(w *watch) bool { return w.Agreed.Failed == 4 })
-	s.do("kill 10.0.0.1:6379", "node 10.0.0.2:6379 priority=0", "node 10.0.0.3:6379 priority=0")
-	for i, want := range []time.Duration{time.Second, 2 * time.Second} {
-		s.await("s1", func(w *watch) bool { return w.Agreed.Failed == 5+i })
-		if seq := s.sentinel("s1").m.watch("m").seq; seq.BackoffEnd().Sub(seq.LastEnded()) != want {
-			t.Errorf("backoff after automatic attempt %d = %v, want %v", i+1, seq.BackoffEnd().Sub(seq.LastEnded()), want)
+	for _, masterChanges := range []bool{false, true} {
+		s := newRequestScenario(t)
+		s.do("node 10.0.0.2:6379 lag=100000", "node 10.0.0.3:6379 lag=100000")
+		for range 4 {
+			s.runFor(time.Second)
+			s.do("failover s1 coordinated timeout=100ms")
+		}
+		s.await("s1", func(w *watch) bool { return w.Agreed.Failed == 4 })
+		s.do("kill 10.0.0.1:6379")
+		if masterChanges {
+			s.await("s1", func(w *watch) bool { return w.Agreed.Failed == 0 && w.Claim() == nil })
+		}
+		s.do("kill 10.0.0.2:6379", "node 10.0.0.3:6379 priority=0")
+		leader := s.sentinel("s1").m.watch("m")
+		for _, want := range []time.Duration{time.Second, 2 * time.Second} {
+			before := leader.Agreed.Failed
+			s.await("s1", func(w *watch) bool { return w.Agreed.Failed > before })
+			if got := leader.seq.BackoffEnd().Sub(leader.seq.LastEnded()); got != want {
+				t.Errorf("master changes: %t: backoff = %v, want %v", masterChanges, got, want)
+			}
 		}
 	}
 }
