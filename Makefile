@@ -6,7 +6,7 @@ LDFLAGS  = -s -w
 
 # Binaries and tests are linked without debug information, so skip generating DWARF. That saves an
 # eighth of the compile time. GOFLAGS is exported so that builds run by tests inherit it.
-export GOFLAGS := $(shell $(GO) env GOFLAGS) -gcflags=all=-dwarf=false
+export GOFLAGS := $(shell $(GO) env GOFLAGS) -trimpath -gcflags=all=-dwarf=false
 
 # All tests and the binary under test use the same flags, to share the build cache. PGO is off
 # because it would recompile every package. cgo is off, as in the release binary.
