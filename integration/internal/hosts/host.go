@@ -28,7 +28,8 @@ type host struct {
 const firstNamedHost = 100
 
 // Boot starts new hosts without Vedette. A name is an address from 10.0.0.1 to 10.0.0.99, or a host name,
-// which the whole fleet then resolves. The workstation can log in as root, and as deploy, who may use sudo.
+// which the whole fleet then resolves. As on Debian, a host resolves its own name to 127.0.1.1.
+// The workstation can log in as root, and as deploy, who may use sudo.
 func (f *Fleet) Boot(names ...string) {
 	f.T.Helper()
 	f.mu.Lock()
@@ -48,27 +49,53 @@ func (f *Fleet) Boot(names ...string) {
 // create creates a host's container. It is not privileged: /proc/sys and /sys stay read-only, and it sees
 // only its own cgroups. Its files are on volumes, because a storage driver can be as slow as FUSE.
 func (f *Fleet) create(h *host) error {
-	_, err := run("docker", "create", "--name", h.container, "--label", "vedette-fleet="+f.Dir, "--hostname", h.hostname(),
+	_, err := run("docker", "create", "--name", h.container, "--label", "vedette-fleet="+f.Dir, "--hostname", h.shortName(),
 		"--network", "none", "--env", "container=docker", "--cgroupns", "private", "--cgroup-parent", "/",
 		"--cap-add", "SYS_ADMIN", "--cap-add", "NET_ADMIN", "--cap-add", "SYS_PTRACE",
 		"--tmpfs", "/run", "--tmpfs", "/run/lock", "-v", "/var", "-v", "/etc", "-v", strings.Replace(f.image, ":", "-", 1)+":/usr:ro",
-		"-v", f.Dir+"/.fleet/hosts:/etc/hosts:ro", "-v", f.Dir+"/.fleet/resolv.conf:/etc/resolv.conf:ro",
+		"-v", f.hostsFile(h)+":/etc/hosts:ro", "-v", f.Dir+"/.fleet/resolv.conf:/etc/resolv.conf:ro",
 		"-v", f.Dir+"/.fleet/key.pub:/etc/ssh/fleet.pub:ro", "-v", f.Share+":"+f.Share, f.image, "/boot.sh")
 	return err
 }
 
 func (h *host) hostname() string { return strings.Replace(h.name, "10.0.0.", "host", 1) }
 
-// writeNames rewrites the fleet's /etc/hosts in place, because it is bind-mounted.
+// shortName returns the host name without its domain, which is what Debian keeps in /etc/hostname.
+func (h *host) shortName() string {
+	short, _, _ := strings.Cut(h.hostname(), ".")
+	return short
+}
+
+// hostsFile returns the path of the file that h has as /etc/hosts.
+func (f *Fleet) hostsFile(h *host) string { return f.Dir + "/.fleet/hosts." + h.name }
+
+// writeNames writes /etc/hosts for the workstation and for each host.
 func (f *Fleet) writeNames() {
+	f.writeHostsFile(f.Dir+"/.fleet/hosts", nil)
+	for _, h := range f.hosts {
+		f.writeHostsFile(f.hostsFile(h), h)
+	}
+}
+
+// writeHostsFile writes the /etc/hosts of owner, which is nil for the workstation. The owner's line is the one
+// that Debian's installer writes. The file is rewritten in place, because it is bind-mounted. It never shrinks,
+// so it is never truncated.
+func (f *Fleet) writeHostsFile(path string, owner *host) {
 	text := "127.0.0.1 localhost\n"
 	for _, h := range slices.SortedFunc(maps.Values(f.hosts), func(a, b *host) int { return a.number - b.number }) {
-		text += fmt.Sprintf("%-15s %s\n", h.ip, h.hostname()) // the file never shrinks, so it is never truncated
+		ip, names := h.ip, h.hostname()
+		if h == owner {
+			ip = "127.0.1.1"
+			if h.shortName() != names {
+				names += " " + h.shortName()
+			}
+		}
+		text += fmt.Sprintf("%-15s %s\n", ip, names)
 	}
-	file, err := os.OpenFile(f.Dir+"/.fleet/hosts", os.O_WRONLY, 0)
+	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE, 0o644)
 	f.Check(err)
 	_, err = file.WriteString(text)
-	f.Check(errors.Join(err, file.Close()))
+	f.Check(errors.Join(err, file.Chmod(0o644), file.Close())) // services must read it, whatever the umask
 }
 
 // PowerOn boots hosts that are off, and waits until they accept logins.
