@@ -71,10 +71,10 @@ test-long: build ## run the slow tests: test-integration, race detector, more se
 	@$(SCRIPT_ENV) scripts/test-long.sh $$($(CONCURRENT) | grep -vE '$(NIGHTLY_RACE)')
 
 # Two fleets at a time: more starve each other on a small machine.
-HOSTS_TEST = $(ONE_BUILD) -v -parallel 2 ./integration/e2e/hosts
-HOSTS_ARGS = -args -long -binary '$(abspath $(or $(BINARY),vedette))' -old '$(abspath $(OLD))'
+HOSTS_TEST = VEDETTE_TEST_TIER=$(if $(ALL),full,ci) $(ONE_BUILD) -v -parallel 2 ./integration/e2e/hosts
+HOSTS_ARGS = -args -binary '$(abspath $(or $(BINARY),vedette))' -old '$(abspath $(OLD))'
 test-hosts: $(if $(BINARY),,build) ## test the package and the manual's procedures on hosts with systemd, as root: RUN= ALL=1 BINARY= OLD=
-	$(HOSTS_TEST) -timeout $(if $(ALL),2h,30m) -run '$(RUN)' $(HOSTS_ARGS) $(if $(ALL),-all-procedures)
+	$(HOSTS_TEST) -timeout $(if $(ALL),2h,30m) -run '$(RUN)' $(HOSTS_ARGS)
 
 hosts: $(if $(BINARY),,build) ## boot such hosts for use by hand, until Ctrl-C: a deployment, or empty HOSTS='10.0.0.1 db2'
 	$(HOSTS_TEST) -timeout 0 -run TestByHand $(HOSTS_ARGS) -hold $(HOSTS)

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/vedette-ha/vedette/internal/testsupport/skip"
 )
 
 func TestHelp(t *testing.T) {
@@ -189,9 +191,9 @@ func TestCompletion(t *testing.T) {
 			!strings.Contains(out, "sentinel") || strings.Contains(out, "DIRECTIVES") {
 			t.Errorf("%s: %d, %s%s", shell, status, out, errs)
 		}
-		bin, err := exec.LookPath(shell)
-		if err != nil {
-			continue // not installed; the content was checked above
+		bin, installed := skip.OptionalProgram(t, shell)
+		if !installed {
+			continue
 		}
 		cmd := exec.Command(bin, "-n")
 		cmd.Stdin = strings.NewReader(out)

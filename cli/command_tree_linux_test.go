@@ -11,6 +11,8 @@ import (
 
 	"github.com/urfave/cli/v2"
 	"golang.org/x/sys/unix"
+
+	"github.com/vedette-ha/vedette/internal/testsupport/skip"
 )
 
 func TestCommandConventions(t *testing.T) {
@@ -119,7 +121,7 @@ func TestPruneAsksAboutTheLocationInTheEnvironment(t *testing.T) {
 func openTerminal(t *testing.T) (keyboard, terminal *os.File) {
 	keyboard, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
 	if err != nil {
-		t.Skip("no pseudoterminal:", err)
+		skip.Unsupported(t, "no pseudoterminal: ", err)
 	}
 	t.Cleanup(func() { keyboard.Close() })
 	n, err := unix.IoctlGetInt(int(keyboard.Fd()), unix.TIOCGPTN)

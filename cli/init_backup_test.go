@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/vedette-ha/vedette/internal/platform/fscheck"
+	"github.com/vedette-ha/vedette/internal/testsupport/skip"
 )
 
 const (
@@ -22,7 +23,7 @@ func (s initSite) checkBackupUnit(want ...string) {
 			s.Errorf("want %q in:\n%s", text, unit)
 		}
 	}
-	if analyze, err := exec.LookPath("systemd-analyze"); err == nil {
+	if analyze, installed := skip.OptionalProgram(s.T, "systemd-analyze"); installed {
 		if out, err := exec.Command(analyze, "verify", "--man=no", fscheck.Abs(backupUnit)).CombinedOutput(); err != nil || len(out) > 0 {
 			s.Errorf("systemd-analyze: %v\n%s", err, out)
 		}

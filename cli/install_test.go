@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/vedette-ha/vedette/internal/platform/fscheck"
+	"github.com/vedette-ha/vedette/internal/testsupport/skip"
 )
 
 const installApplication = "install vedette-deploy/bundles/application.tar --root h "
@@ -25,7 +26,7 @@ func TestInstallApplicationBundle(t *testing.T) {
 	if !strings.Contains(unit, "\nUser=vedette-local-proxy\n") || !strings.Contains(unit, "\nProtectSystem=strict\n") || strings.Contains(unit, "EnvironmentFile") {
 		t.Errorf("the unit:\n%s", unit)
 	}
-	if analyze, err := exec.LookPath("systemd-analyze"); err == nil {
+	if analyze, installed := skip.OptionalProgram(t, "systemd-analyze"); installed {
 		if out, err := exec.Command(analyze, "verify", "--man=no", fscheck.Abs(unitPath)).CombinedOutput(); err != nil || len(out) > 0 {
 			t.Errorf("systemd-analyze: %v\n%s", err, out)
 		}

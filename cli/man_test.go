@@ -4,6 +4,8 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+
+	"github.com/vedette-ha/vedette/internal/testsupport/skip"
 )
 
 // The manual page covers commands and flags, and groff formats it without warnings.
@@ -17,9 +19,9 @@ func TestManualPage(t *testing.T) {
 			t.Errorf("the manual page has no %q", want)
 		}
 	}
-	groff, err := exec.LookPath("groff")
-	if err != nil {
-		return // not installed; the content was checked above
+	groff, installed := skip.OptionalProgram(t, "groff")
+	if !installed {
+		return
 	}
 	cmd := exec.Command(groff, "-man", "-Tutf8", "-ww", "-z")
 	cmd.Stdin = strings.NewReader(page)

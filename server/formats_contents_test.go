@@ -15,13 +15,14 @@ import (
 	"testing"
 
 	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/internal/testsupport/redistest"
 )
 
 // eachRecordedWriter runs test on the recordings directory of each Redis and Valkey version.
 func eachRecordedWriter(t *testing.T, test func(t *testing.T, dir string)) {
-	found, _ := filepath.Glob("../../shared/facts/recorded/*/dumps.jsonl")
+	found, _ := filepath.Glob(redistest.NeedRecordings(t) + "/*/dumps.jsonl")
 	if len(found) == 0 {
-		t.Skip("../shared/facts/recorded has no recordings of Redis 8 and Valkey 9")
+		t.Fatal("the recordings have no dumps.jsonl")
 	}
 	for _, path := range found {
 		dir := filepath.Dir(path)

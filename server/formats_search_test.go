@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/encoding/rdb"
+	"github.com/vedette-ha/vedette/internal/testsupport/redistest"
 	"github.com/vedette-ha/vedette/server/config"
 )
 
@@ -100,10 +101,7 @@ func TestSearchCommandsOfRedis(t *testing.T) {
 
 // The files that RediSearch wrote keep their index, at startup and in a full sync.
 func TestRecordedSearchIndexes(t *testing.T) {
-	const dir = "../../shared/facts/recorded/redisearch/"
-	if _, err := os.Stat(dir); err != nil {
-		t.Skip("../shared/facts/recorded has no files of RediSearch")
-	}
+	dir := redistest.NeedRecordings(t) + "/redisearch/"
 	knn := func(field string) []any {
 		return []any{"*=>[KNN 1000 @" + field + " $b]", "PARAMS", 2, "b", "<<>><<>>", "DIALECT", 2}
 	}

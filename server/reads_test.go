@@ -18,6 +18,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/internal/testsupport/memnet"
+	"github.com/vedette-ha/vedette/internal/testsupport/skip"
 	"github.com/vedette-ha/vedette/server/config"
 	"github.com/vedette-ha/vedette/server/keyspace"
 	"github.com/vedette-ha/vedette/server/persist/aof"
@@ -78,7 +79,7 @@ func skipIfKeysCollide(t *testing.T, space *keyspace.Space) {
 	for _, key := range []string{"a", "b", "list", "missing", "stream"} {
 		changes.BeginRead()
 		if db.Peek([]byte(key)); changes.Dependency() > 0 {
-			t.Skip("two keys share a slot of the table of changes")
+			skip.Unsupported(t, "two keys share a slot of the table of changes")
 		}
 		mustSucceed(t, db.SetString([]byte(key), nil, keyspace.Raw, keyspace.SetOpt{}))
 		db.Delete([]byte(key))

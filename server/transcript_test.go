@@ -4,9 +4,7 @@ import (
 	"bufio"
 	"bytes"
 	"encoding/json"
-	"errors"
 	"io"
-	"io/fs"
 	"net"
 	"os"
 	"regexp"
@@ -17,14 +15,13 @@ import (
 
 	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/internal/testsupport/redistest"
 )
 
 // recordedLines decodes a JSONL file of the recordings, or skips the test if they are absent.
 func recordedLines[T any](t *testing.T, server, file string) (all []T) {
-	text, err := os.ReadFile("../../shared/facts/recorded/" + server + "/" + file)
-	if errors.Is(err, fs.ErrNotExist) {
-		t.Skip("the recordings of Redis 8 and Valkey 9 are not next to this checkout")
-	} else if err != nil {
+	text, err := os.ReadFile(redistest.NeedRecordings(t) + "/" + server + "/" + file)
+	if err != nil {
 		t.Fatal(err)
 	}
 	for line := range bytes.Lines(text) {

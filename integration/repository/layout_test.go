@@ -81,7 +81,7 @@ func importRules() []importRule {
 			func(importer, imported string) bool { return !testOnly.has(importer) && testOnly.has(imported) },
 			[]string{"./server ./internal/testsupport/memnet", "./proxy ./proxy/internal/model"}},
 		{"a model shares no code with what it specifies",
-			only("./*/internal/model/... ./internal/testsupport/modelcheck", "./internal/testsupport/modelcheck"),
+			only("./*/internal/model/... ./internal/testsupport/modelcheck", "./internal/testsupport/modelcheck ./internal/testsupport/tier"),
 			[]string{"./failover/internal/model/lease ./internal/lineage"}},
 		{"primitives and platform code import only each other",
 			only(primitives+"./internal/platform/...", primitives+"./internal/platform/... ./internal/info"),

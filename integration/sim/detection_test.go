@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/reference"
+	"github.com/vedette-ha/vedette/internal/testsupport/tier"
 )
 
 // wantFastDetection fails the test unless fast-detection is in effect on every sentinel.
@@ -146,6 +147,7 @@ func TestDetectionAfterAStall(t *testing.T) {
 
 // Neither starved CPUs, nor commands of three seconds, nor lost packets cause a failover.
 func TestDetectionRaisesNoFalseAlarm(t *testing.T) {
+	long := tier.Includes(t, tier.CI)
 	withReferenceTiming(t, 1, func(c *cluster, a *application) {
 		c.wantFastDetection()
 		c.net.Lose(0.01, 200*time.Millisecond)
@@ -156,7 +158,7 @@ func TestDetectionRaisesNoFalseAlarm(t *testing.T) {
 			wg.Go(func() { starve(c.process(name), rand.New(rand.NewPCG(3, uint64(i))), 300*time.Millisecond, done) })
 		}
 		rounds := 10
-		if *long {
+		if long {
 			rounds = 360
 		}
 		for range rounds {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/integration/internal/chaos/sandbox"
+	"github.com/vedette-ha/vedette/internal/testsupport/skip"
 )
 
 // A real file system loses power, and with it everything that was not fsynced. The server then has exactly
@@ -13,7 +14,7 @@ import (
 func TestSnapshotSurvivesPowerCut(t *testing.T) {
 	disk, err := sandbox.NewDisk(filepath.Join(t.TempDir(), "disk"))
 	if err != nil {
-		t.Skip(err)
+		skip.Unsupported(t, err)
 	}
 	defer func() {
 		if err := disk.Close(false); err != nil {

@@ -13,6 +13,7 @@ import (
 	"github.com/vedette-ha/vedette/failover"
 	"github.com/vedette-ha/vedette/integration/internal/replay/recording"
 	"github.com/vedette-ha/vedette/integration/internal/simruntime"
+	"github.com/vedette-ha/vedette/internal/testsupport/skip"
 )
 
 var (
@@ -24,7 +25,7 @@ var (
 // occasional run diverges (see README.md), so the test requires only that a trace repeats within five runs.
 func TestOneRunPerSeed(t *testing.T) {
 	if simruntime.Stock() {
-		t.Skip("the stock runtime is not deterministic")
+		skip.Unsupported(t, "the stock runtime is not deterministic")
 	}
 	n := fmt.Sprint(max(*seed, 1))
 	for _, test := range []string{"TestSeeds/", "TestNoLossSeeds/", "TestShardSeeds/", "TestProxySeeds/no-loss/"} {

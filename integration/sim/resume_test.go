@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/internal/testsupport/tier"
 )
 
 // failoverVariant describes how a failover is triggered and run.
@@ -49,8 +50,9 @@ func (w failoverVariant) interruptions() []interruption {
 // A first run records every Raft entry and command that the failover leader sends. Further runs kill
 // the failover leader or the Raft leader just before or after each of them. Once a Raft leader exists,
 // the failover must complete promptly, with the same target, no data loss and no leftover state.
-// Without -long, only every fourth point is tested.
+// Below the tier ci, only every fourth point is tested.
 func TestResume(t *testing.T) {
+	everyPoint := tier.Includes(t, tier.CI)
 	for _, w := range failoverVariants() {
 		t.Run(w.name, func(t *testing.T) {
 			all, seen := w.recordFaultPoints(t), 0
@@ -60,7 +62,8 @@ func TestResume(t *testing.T) {
 						if !p.changesState() && (p.after || !m.allPoints) {
 							continue
 						}
-						if seen++; !*long && seen%4 != 0 {
+						seen++
+						if !everyPoint && seen%4 != 0 {
 							continue
 						}
 						t.Run(p.String(), func(t *testing.T) {

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/integration/internal/simruntime"
+	"github.com/vedette-ha/vedette/internal/testsupport/skip"
 )
 
 var (
@@ -21,7 +22,6 @@ var (
 	memberSeeds   = flag.Uint64("member-seeds", seedsByDefault, "number of seeds that readdress or replace sentinels")
 	podSeeds      = flag.Uint64("pod-seeds", seedsByDefault/5, "number of seeds that restart pods")
 	comebackSeeds = flag.Uint64("comeback-seeds", seedsByDefault, "number of seeds that restart servers with intact, wiped or rolled-back disks")
-	long          = flag.Bool("long", false, "interrupt failovers at every fault point, and starve processes for an hour")
 	firstSeed     = flag.Uint64("from", 1, "first seed")
 	seed          = flag.Uint64("seed", 0, "run only this seed; with -script, the network seed (0: use -seeds)")
 	report        = flag.Duration("report", 0, "interval between progress reports (0: none)")
@@ -92,7 +92,7 @@ func (p *progress) run(interval time.Duration, done <-chan struct{}) {
 // TestScript replays the fault script given by -script.
 func TestScript(t *testing.T) {
 	if *script == "" {
-		t.Skip("no -script given")
+		skip.Manual(t, "go test ./integration/sim -run Script -args -script FILE")
 	}
 	text, err := os.ReadFile(*script)
 	if err != nil {

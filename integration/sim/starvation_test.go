@@ -6,6 +6,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/vedette-ha/vedette/internal/testsupport/tier"
 )
 
 // The worst-case PING delay, a round trip plus one pause, stays below the down-after time of one
@@ -20,6 +22,7 @@ const (
 // For a long period, every process is starved of CPU and paused at random, and network latency varies.
 // With quorum 1, a single SDOWN would trigger a failover. No sentinel may flag the master as down.
 func TestNoFalseAlarm(t *testing.T) {
+	long := tier.Includes(t, tier.CI)
 	withCluster(t, 1, func(c *cluster) {
 		c.throttle(time.Second)
 		_, err := c.client.do(context.Background(), c.sentinels[0].addr(), "SENTINEL", "SET", "m", "quorum", "1")
@@ -32,7 +35,7 @@ func TestNoFalseAlarm(t *testing.T) {
 			wg.Go(func() { starve(c.process(name), r, maxPause, done) })
 		}
 		wg.Go(func() { c.jitter(done) })
-		if *long {
+		if long {
 			time.Sleep(time.Hour - starvedFor)
 		}
 		time.Sleep(starvedFor)

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/vedette-ha/vedette/internal/testsupport/skip"
 	"github.com/vedette-ha/vedette/internal/testsupport/testca"
 )
 
@@ -122,10 +123,7 @@ func TestCADirWithoutCertificates(t *testing.T) {
 
 // nameHash matches OpenSSL for various subject encodings.
 func TestNameHash(t *testing.T) {
-	program, err := exec.LookPath("openssl")
-	if err != nil {
-		t.Skip("openssl is not installed")
-	}
+	program := skip.WithoutProgram(t, "openssl")
 	_, key := testca.New(t).Issue("key", time.Hour)
 	for _, c := range []struct{ subject, kind string }{
 		{"/CN=a", "utf8only"}, {"/O=  Two   Words /CN=ABC", "utf8only"}, {"/O=Äpfel & Söhne/CN=x", "utf8only"},

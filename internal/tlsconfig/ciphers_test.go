@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/vedette-ha/vedette/internal/testsupport/skip"
 )
 
 // selectedSuites returns the names of the suites that a cipher list selects, in table order.
@@ -74,10 +76,7 @@ func TestCommonCipherLists(t *testing.T) {
 
 // Random cipher lists select the same suites as in OpenSSL, among those that Go supports.
 func TestCipherListsMatchOpenSSL(t *testing.T) {
-	program, err := exec.LookPath("openssl")
-	if err != nil {
-		t.Skip("openssl is not installed")
-	}
+	program := skip.WithoutProgram(t, "openssl")
 	words := strings.Fields(unsupportedKeywords)
 	for _, c := range classes {
 		words = append(words, strings.Fields(c.words)...)

@@ -5,6 +5,8 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"testing"
+
+	"github.com/vedette-ha/vedette/internal/testsupport/skip"
 )
 
 // DNS rebinding protection also covers requests through a published container port.
@@ -14,7 +16,7 @@ func TestPublishedPortIsGuarded(t *testing.T) {
 	}
 	router := gateway()
 	if !router.IsValid() {
-		t.Skip("no default route here")
+		skip.Unsupported(t, "no default route here")
 	}
 	for host, want := range map[string]bool{"evil.example:8379": true, "127.0.0.1:8379": false, "localhost:8379": false, "sentinel1:8379": false} {
 		r := httptest.NewRequest(http.MethodGet, "http://"+host+"/", nil)

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/vedette-ha/vedette/internal/testsupport/redistest"
 	"github.com/vedette-ha/vedette/internal/text/conf"
 )
 
@@ -20,9 +21,9 @@ func loadLines(text string) (*Config, error) {
 
 // recordings returns the contents of the recorded files that match a pattern.
 func recordings(t *testing.T, pattern string) (texts []string) {
-	paths, _ := filepath.Glob("../../../shared/facts/recorded/*/" + pattern)
+	paths, _ := filepath.Glob(redistest.NeedRecordings(t) + "/*/" + pattern)
 	if len(paths) == 0 {
-		t.Skip("the recordings of Redis 8 and Valkey 9 are not next to this checkout")
+		t.Fatal("the recordings have no ", pattern)
 	}
 	for _, path := range paths {
 		text, err := os.ReadFile(path)

@@ -1,7 +1,6 @@
 package indexes_test
 
 import (
-	"flag"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -9,11 +8,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/vedette-ha/vedette/internal/testsupport/tier"
 	"github.com/vedette-ha/vedette/internal/text/conf"
 	"github.com/vedette-ha/vedette/server/indexes"
 )
-
-var long = flag.Bool("long", false, "run many more generated cases")
 
 // fixture creates the index and the documents that the examples refer to.
 var fixture = []string{
@@ -138,7 +136,7 @@ func TestGeneratedQueries(t *testing.T) {
 	n := start(t)
 	n.run(fixture...)
 	cases := 2000
-	if *long {
+	if tier.Includes(t, tier.Full) {
 		cases *= 40
 	}
 	for i := range cases {

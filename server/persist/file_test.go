@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/encoding/rdb"
+	"github.com/vedette-ha/vedette/internal/testsupport/skip"
 )
 
 // write returns a function for SaveFile that writes parts, then returns err.
@@ -162,10 +163,7 @@ func TestSaveAndLoad(t *testing.T) {
 
 // redis-check-rdb accepts an RDB with all resize hints up front and databases interleaved.
 func TestRedisAcceptsSnapshot(t *testing.T) {
-	tool, err := exec.LookPath("redis-check-rdb")
-	if err != nil {
-		t.Skip("redis-check-rdb is not installed")
-	}
+	tool := skip.WithoutProgram(t, "redis-check-rdb")
 	path := filepath.Join(t.TempDir(), "dump.rdb")
 	e := NewEncoder(testHeader(), EncoderOptions{RDB: rdb.Options{Compress: true}})
 	if err := sendKeys(e, 0, 50, 3000); err != nil {

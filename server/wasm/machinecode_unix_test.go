@@ -7,11 +7,13 @@ import (
 	"testing"
 
 	"golang.org/x/sys/cpu"
+
+	"github.com/vedette-ha/vedette/internal/testsupport/skip"
 )
 
 func TestNoMachineCodeWithoutSSE41(t *testing.T) {
 	if runtime.GOARCH != "amd64" {
-		t.Skip("not amd64")
+		skip.Unsupported(t, "not amd64")
 	}
 	defer func(builtins bool) { cpu.X86.HasSSE41 = builtins }(cpu.X86.HasSSE41)
 	if cpu.X86.HasSSE41 = false; MachineCode() {

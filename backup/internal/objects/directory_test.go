@@ -9,6 +9,9 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/vedette-ha/vedette/internal/testsupport/skip"
+	"github.com/vedette-ha/vedette/internal/testsupport/tier"
 )
 
 func tempDirectory(t *testing.T) (Store, string) {
@@ -98,9 +101,7 @@ func TestDirectoryFailedWriteLeavesNoFile(t *testing.T) {
 }
 
 func TestLongDirectoryPutSpansSeveralSyncs(t *testing.T) {
-	if !*long {
-		t.Skip("make test-long runs it")
-	}
+	tier.Need(t, tier.CI)
 	s, _ := tempDirectory(t)
 	testRoundTrip(t, s, syncIntervalBytes+1)
 }
@@ -109,7 +110,7 @@ func TestRootWritesForTheDirectorysOwner(t *testing.T) {
 	s, dir := tempDirectory(t)
 	const service = 12345
 	if os.Chown(dir, service, service) != nil {
-		t.Skip("requires root")
+		skip.Unsupported(t, "needs root")
 	}
 	put(t, s, "d/x", []byte("content"))
 	for _, name := range []string{"d", "d/x"} {

@@ -3,7 +3,6 @@ package objects
 import (
 	"bytes"
 	"errors"
-	"flag"
 	"fmt"
 	"io/fs"
 	"os"
@@ -14,18 +13,15 @@ import (
 	"github.com/minio/minio-go/v7"
 
 	"github.com/vedette-ha/vedette/internal/testsupport/s3test"
+	"github.com/vedette-ha/vedette/internal/testsupport/tier"
 )
-
-var long = flag.Bool("long", false, "run the tests that need versitygw")
 
 // minPartBytes is the smallest part that S3 accepts.
 const minPartBytes = 5 << 20
 
 func startServer(t *testing.T) (*s3test.Server, s3Limits) {
 	t.Helper()
-	if !*long {
-		t.Skip("make test-long runs it")
-	}
+	tier.Need(t, tier.CI)
 	l := defaultS3Limits()
 	l.partBytes = minPartBytes
 	return s3test.Start(t), l

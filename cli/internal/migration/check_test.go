@@ -119,9 +119,9 @@ func TestCheckRedis(t *testing.T) {
 }
 
 func recording(t *testing.T, product, file string) []string {
-	text, err := os.ReadFile(filepath.Join("../../../../shared/facts/recorded", product, file))
+	text, err := os.ReadFile(filepath.Join(redistest.NeedRecordings(t), product, file))
 	if err != nil {
-		t.Skip("the recordings of Redis 8 and Valkey 9 are not next to this checkout")
+		t.Fatal(err)
 	}
 	return strings.Split(strings.TrimSuffix(string(text), "\n"), "\n")
 }

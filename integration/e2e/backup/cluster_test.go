@@ -19,6 +19,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/admin/shards"
 	link "github.com/vedette-ha/vedette/internal/client"
 	"github.com/vedette-ha/vedette/internal/reference/loopback"
+	"github.com/vedette-ha/vedette/internal/testsupport/tier"
 )
 
 // backedUpCluster is a Redis Cluster with clusterKeys counters.
@@ -125,7 +126,7 @@ func withEachServer(t *testing.T, test func(t *testing.T, program string)) {
 
 // While slots migrate, atomically or key by key, every backup and restorable time has each key exactly once.
 func TestLongBackupDuringMigrations(t *testing.T) {
-	harness.NeedLong(t)
+	tier.Need(t, tier.CI)
 	harness.Parallel(t)
 	withEachServer(t, func(t *testing.T, program string) {
 		c := startBackedUpCluster(t, program, 3, 6)
@@ -192,7 +193,7 @@ func checkCounters(b backupTool, atLeast int64, flags ...string) {
 
 // The stream stays restorable when a shard fails over, is added or is removed.
 func TestLongBackupFollowsClusterChanges(t *testing.T) {
-	harness.NeedLong(t)
+	tier.Need(t, tier.CI)
 	harness.Parallel(t)
 	withEachServer(t, func(t *testing.T, program string) {
 		c := startBackedUpCluster(t, program, 3, 6)
@@ -235,7 +236,7 @@ func TestLongBackupFollowsClusterChanges(t *testing.T) {
 
 // A supervised cluster recovers from FLUSHALL, and its backup fits any number of shards.
 func TestLongRestoreOfSupervisedCluster(t *testing.T) {
-	harness.NeedLong(t)
+	tier.Need(t, tier.CI)
 	harness.Parallel(t)
 	c := startBackedUpCluster(t, harness.Vedette, 3, 6)
 	sentinels := harness.Monitor(t, c.Nodes[0].Port, harness.Plain).Sentinels

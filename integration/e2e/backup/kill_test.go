@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/integration/internal/harness"
+	"github.com/vedette-ha/vedette/internal/testsupport/skip"
+	"github.com/vedette-ha/vedette/internal/testsupport/tier"
 )
 
 // killRepeatedly times a command, and then kills it at random points of that time. It calls check after
@@ -38,7 +40,7 @@ func killRepeatedly(b backupTool, random *rand.Rand, check func(finished bool), 
 // SIGKILL at any point leaves the archive intact, the deployment with its old or its new data, and no
 // temporary files once the command has run again.
 func TestLongBackupCommandsAreKilled(t *testing.T) {
-	harness.NeedLong(t)
+	tier.Need(t, tier.CI)
 	harness.Parallel(t)
 	random := rand.New(rand.NewPCG(harness.Seed(t), 2))
 	master := harness.StartVedette(t)
@@ -107,7 +109,7 @@ func TestBackupWithFullWorkDirectory(t *testing.T) {
 	harness.Parallel(t)
 	unshare := harness.Need(t, "unshare")
 	if err := exec.Command(unshare, "-m", "mount", "-t", "tmpfs", "none", t.TempDir()).Run(); err != nil {
-		t.Skip("not allowed to mount a file system in a namespace")
+		skip.Unsupported(t, "not allowed to mount a file system in a namespace")
 	}
 	master := harness.StartVedette(t)
 	c, b := harness.Dial(t, master), newBackupTool(t, "--server", master.Addr())

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/vedette-ha/vedette/integration/internal/harness"
+	"github.com/vedette-ha/vedette/internal/testsupport/tier"
 )
 
 // Archives that the first version wrote can be listed, verified and restored.
@@ -45,7 +46,7 @@ func TestBackupFormat1(t *testing.T) {
 // Servers and sentinels of an older version are backed up. Once the master is upgraded, they follow a
 // restore.
 func TestLongBackupOfOlderVersion(t *testing.T) {
-	needExtraRounds(t)
+	tier.Need(t, tier.Full)
 	harness.Parallel(t)
 	old := harness.BuildRelease(t, harness.WithoutLineage)
 	s := harness.StartSet(t, harness.Plain, harness.Servers(old, old, harness.Vedette), harness.ServerLines(debugConf),

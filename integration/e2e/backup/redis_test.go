@@ -11,6 +11,7 @@ import (
 
 	"github.com/vedette-ha/vedette/integration/internal/harness"
 	"github.com/vedette-ha/vedette/integration/internal/workload"
+	"github.com/vedette-ha/vedette/internal/testsupport/tier"
 )
 
 // A Redis master is backed up with both kinds of full sync, and accepts only a restore of keys.
@@ -87,7 +88,7 @@ func restoreRandomCommands(t *testing.T, master *harness.Process) {
 
 // The stream of Redis servers continues through a failover, and is not read as a replica of the master.
 func TestLongBackupOfRedisThroughFailover(t *testing.T) {
-	harness.NeedLong(t)
+	tier.Need(t, tier.CI)
 	harness.Parallel(t)
 	redis := harness.Need(t, "redis-server")
 	for _, sentinel := range []string{redis, harness.Vedette} {
@@ -123,7 +124,7 @@ func TestLongBackupOfRedisThroughFailover(t *testing.T) {
 
 // A Redis master without replicas counts the reader neither for WAIT nor for min-replicas-to-write.
 func TestLongBackupOfRedisWithoutReplicas(t *testing.T) {
-	harness.NeedLong(t)
+	tier.Need(t, tier.CI)
 	harness.Parallel(t)
 	master := harness.StartRedis(t, "--repl-diskless-sync-delay", "0")
 	c, b := harness.Dial(t, master), newBackupTool(t, "--server", master.Addr())

@@ -10,12 +10,13 @@ import (
 
 	"github.com/vedette-ha/vedette/integration/internal/harness"
 	"github.com/vedette-ha/vedette/internal/reference"
+	"github.com/vedette-ha/vedette/internal/testsupport/tier"
 )
 
 // A restore in no-loss mode, with a client writing through the proxy, survives a failover and a crash of
 // all processes. So do the writes that were acknowledged after it.
 func TestLongRestoreInNoLossMode(t *testing.T) {
-	harness.NeedLong(t)
+	tier.Need(t, tier.CI)
 	harness.Parallel(t)
 	s := harness.StartSet(t, harness.Plain, harness.With(reference.AOF), harness.ServerLines(debugConf))
 	s.SetNoLoss("yes")

@@ -12,6 +12,7 @@ import (
 	"github.com/vedette-ha/vedette/integration/internal/harness"
 	"github.com/vedette-ha/vedette/integration/internal/workload"
 	"github.com/vedette-ha/vedette/internal/testsupport/s3test"
+	"github.com/vedette-ha/vedette/internal/testsupport/tier"
 )
 
 // startS3Backups returns a tool for a location in a new S3 server, and the proxy that it connects through.
@@ -23,7 +24,7 @@ func startS3Backups(t *testing.T, master *harness.Process) (backupTool, *s3test.
 }
 
 func TestLongBackupToS3(t *testing.T) {
-	harness.NeedLong(t)
+	tier.Need(t, tier.CI)
 	harness.Parallel(t)
 	master := harness.StartVedette(t, "--repl-diskless-sync-delay", "0")
 	b, _ := startS3Backups(t, master)
@@ -69,7 +70,7 @@ func TestLongBackupToS3(t *testing.T) {
 
 // While the store fails, the stream is spooled. The master's backlog could not cover the fault.
 func TestLongBackupOutlastsS3Faults(t *testing.T) {
-	harness.NeedLong(t)
+	tier.Need(t, tier.CI)
 	harness.Parallel(t)
 	master := harness.StartVedette(t, "--repl-backlog-size", "64kb")
 	b, proxy := startS3Backups(t, master)
@@ -107,7 +108,7 @@ func TestLongBackupOutlastsS3Faults(t *testing.T) {
 
 // A store that stays unavailable makes create fail after its retries, and name the cause.
 func TestLongBackupReportsS3Faults(t *testing.T) {
-	needExtraRounds(t)
+	tier.Need(t, tier.Full)
 	harness.Parallel(t)
 	for fault, want := range map[s3test.Fault]string{s3test.Down: "refused", s3test.Stalled: "progress", s3test.Throttling: "SlowDown"} {
 		t.Run(want, func(t *testing.T) {
@@ -125,7 +126,7 @@ func TestLongBackupReportsS3Faults(t *testing.T) {
 // `backup run` waits for a store that is down, and works and restarts in a bucket that forbids deletions
 // and overwrites.
 func TestLongBackupToALockedBucket(t *testing.T) {
-	harness.NeedLong(t)
+	tier.Need(t, tier.CI)
 	harness.Parallel(t)
 	master := harness.StartVedette(t, "--repl-diskless-sync-delay", "0")
 	b, proxy := startS3Backups(t, master)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/vedette-ha/vedette/integration/internal/harness"
 	"github.com/vedette-ha/vedette/internal/reference"
+	"github.com/vedette-ha/vedette/internal/testsupport/tier"
 )
 
 // documentedPermissions returns the ACL rules that docs/how-to/backup.md lists for a command.
@@ -25,7 +26,7 @@ func documentedPermissions(t *testing.T, command string) string {
 
 // All commands work with client certificates and the documented permissions.
 func TestLongBackupWithTLSAndACLs(t *testing.T) {
-	harness.NeedLong(t)
+	tier.Need(t, tier.CI)
 	harness.Parallel(t)
 	const reads = " on >secret +sentinel|masters +sentinel|master +sentinel|sentinels +sentinel|get-master-addr-by-name"
 	s := harness.StartSet(t, harness.Plain, harness.With(reference.TLS), harness.PlaintextPorts, harness.Replicas(1),

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/vedette-ha/vedette/integration/internal/harness"
+	"github.com/vedette-ha/vedette/internal/testsupport/tier"
 )
 
 // A restore that the target cannot take is refused before any write, also in a dry run.
@@ -45,7 +46,7 @@ func TestRestoreChecksTheTarget(t *testing.T) {
 
 // The documented steps for replacing a master's files roll back the whole replica set, in no-loss mode too.
 func TestLongReplacingDataFilesByHand(t *testing.T) {
-	harness.NeedLong(t)
+	tier.Need(t, tier.CI)
 	harness.Parallel(t)
 	for _, appendOnly := range []string{"yes", "no"} {
 		t.Run("appendonly "+appendOnly, func(t *testing.T) {

@@ -21,14 +21,6 @@ import (
 	"github.com/vedette-ha/vedette/internal/platform/child"
 )
 
-// needExtraRounds skips a test that is too slow for `make test-long`.
-func needExtraRounds(t *testing.T) {
-	t.Helper()
-	if *harness.BackupRounds <= harness.DefaultBackupRounds {
-		t.Skip("raise -backup.rounds to run it")
-	}
-}
-
 // debugConf lets [contentsOf] read a server.
 const debugConf = "enable-debug-command yes"
 

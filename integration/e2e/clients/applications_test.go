@@ -13,12 +13,14 @@ import (
 
 	"github.com/vedette-ha/vedette/integration/internal/harness"
 	"github.com/vedette-ha/vedette/integration/internal/workload"
+	"github.com/vedette-ha/vedette/internal/testsupport/skip"
+	"github.com/vedette-ha/vedette/internal/testsupport/tier"
 )
 
 // Applications built on unmodified libraries that use Lua scripts work correctly. Each program in
 // testdata/applications exits with an error message if one of its checks fails.
 func TestLongApplicationsWithScripts(t *testing.T) {
-	harness.NeedLong(t)
+	tier.Need(t, tier.CI)
 	harness.Parallel(t)
 	const python = "/usr/bin/python3"
 	for _, app := range []struct {
@@ -37,7 +39,7 @@ func TestLongApplicationsWithScripts(t *testing.T) {
 		t.Run(app.name, func(t *testing.T) {
 			harness.Parallel(t)
 			if exec.Command(app.probe[0], app.probe[1:]...).Run() != nil {
-				t.Skip("the library is not installed")
+				skip.Missing(t, app.name)
 			}
 			p := harness.StartVedette(t)
 			ctx, cancel := context.WithTimeout(t.Context(), harness.WaitTimeout)

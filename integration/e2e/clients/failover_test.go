@@ -18,13 +18,14 @@ import (
 
 	"github.com/vedette-ha/vedette/integration/internal/harness"
 	"github.com/vedette-ha/vedette/integration/internal/workload"
+	"github.com/vedette-ha/vedette/internal/testsupport/tier"
 )
 
 // Popular client libraries and applications, running concurrently, discover the new master through
 // Vedette sentinels. The first failover follows a master crash. The second is a planned failover, which
 // must not lose any acknowledged write.
 func TestLongClients(t *testing.T) {
-	harness.NeedLong(t)
+	tier.Need(t, tier.CI)
 	harness.Parallel(t)
 	s := harness.StartSet(t, harness.Plain)
 	clients := startClients(t, s)

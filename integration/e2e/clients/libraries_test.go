@@ -19,6 +19,7 @@ import (
 
 	"github.com/vedette-ha/vedette/integration/internal/harness"
 	"github.com/vedette-ha/vedette/internal/testsupport/hang"
+	"github.com/vedette-ha/vedette/internal/testsupport/skip"
 )
 
 // These tests exercise unmodified client libraries: reads, writes, pipelines, transactions, SCAN and
@@ -290,7 +291,7 @@ func runClient(t *testing.T, p *harness.Process, program string, probe, script [
 	test := exec.Command(path, probe...)
 	test.Env = env
 	if err := test.Run(); err != nil {
-		t.Skipf("%s has no redis library", program)
+		skip.Missing(t, "the Redis library of "+program)
 	}
 	_, port, _ := net.SplitHostPort(p.Addr())
 	cmd := exec.Command(path, append(script, port)...)

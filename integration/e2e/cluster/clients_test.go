@@ -24,6 +24,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/admin/shards"
 	link "github.com/vedette-ha/vedette/internal/client"
 	"github.com/vedette-ha/vedette/internal/reference/loopback"
+	"github.com/vedette-ha/vedette/internal/testsupport/skip"
 )
 
 // clientTimeout is the client libraries' I/O timeout. It is long so that a busy host causes no errors.
@@ -115,7 +116,7 @@ func startScripts(ctx context.Context, t *testing.T, running *sync.WaitGroup, sc
 	for _, c := range scripted {
 		probe := exec.Command(c.probe[0], c.probe[1:]...)
 		if probe.Env = append(os.Environ(), c.env...); probe.Run() != nil {
-			t.Run(c.name, func(t *testing.T) { t.Skipf("%s is not installed", c.pkg) })
+			t.Run(c.name, func(t *testing.T) { skip.Missing(t, c.pkg) })
 			continue
 		}
 		running.Go(func() {

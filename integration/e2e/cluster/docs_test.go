@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/integration/internal/harness"
+	"github.com/vedette-ha/vedette/internal/testsupport/skip"
 )
 
 // The commands in docs/how-to/cluster.md work as documented. They run in a separate network namespace.
@@ -18,7 +19,7 @@ func TestClusterPage(t *testing.T) {
 	harness.Need(t, "unshare")
 	harness.Need(t, "ip")
 	if os.Geteuid() != 0 {
-		t.Skip("needs root: the documented fixed ports require a network namespace")
+		skip.Unsupported(t, "needs root: the documented fixed ports require a network namespace")
 	}
 	alone := harness.CodeOf(t, "how-to/cluster.md", "Single-node cluster", "")[0]
 	three := harness.CodeOf(t, "how-to/cluster.md", "Three masters with replicas", "")[0]

@@ -13,6 +13,7 @@ import (
 	"github.com/vedette-ha/vedette/integration/internal/harness"
 	link "github.com/vedette-ha/vedette/internal/client"
 	"github.com/vedette-ha/vedette/internal/reference/loopback"
+	"github.com/vedette-ha/vedette/internal/testsupport/tier"
 )
 
 // migrationCrashTest migrates the same slots back and forth between two masters under write load, and
@@ -199,7 +200,7 @@ func TestCrashDuringSupervisedMigration(t *testing.T) {
 }
 
 func TestLongMovesAreKilled(t *testing.T) {
-	harness.NeedLong(t)
+	tier.Need(t, tier.CI)
 	harness.Parallel(t)
 	for _, supervised := range []bool{false, true} {
 		victims := []crashVictim{victimSource, victimTarget, victimTool, victimLeader}

@@ -8,6 +8,7 @@ import (
 	"github.com/vedette-ha/vedette/integration/internal/harness"
 	"github.com/vedette-ha/vedette/internal/reference/loopback"
 	"github.com/vedette-ha/vedette/internal/slot"
+	"github.com/vedette-ha/vedette/internal/testsupport/tier"
 )
 
 // lossWindow bounds the writes that may be lost when a master is killed: those acknowledged but not yet
@@ -54,7 +55,7 @@ func killMaster(t *testing.T, c *loopback.Cluster, master, replica int, clients 
 // failover or, if their library stalls on the dead node, after it restarts. No replicated write is
 // lost.
 func TestLongClusterMasterKilled(t *testing.T) {
-	harness.NeedLong(t)
+	tier.Need(t, tier.CI)
 	harness.Parallel(t)
 	c := harness.StartCluster(t, 3, harness.Need(t, "redis-server"))
 	addrs := []string{c.Nodes[0].Addr(), c.Nodes[1].Addr(), c.Nodes[2].Addr()}

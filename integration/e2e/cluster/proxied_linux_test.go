@@ -21,6 +21,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/reference/loopback"
 	"github.com/vedette-ha/vedette/internal/slot"
 	"github.com/vedette-ha/vedette/internal/testsupport/fdstoretest"
+	"github.com/vedette-ha/vedette/internal/testsupport/tier"
 )
 
 // counters is the number of keys that each client increments in turn, also in testdata/proxied.
@@ -173,7 +174,7 @@ func keyInSlot(number int) string {
 }
 
 func TestLongShardsBehindTheProxy(t *testing.T) {
-	harness.NeedLong(t)
+	tier.Need(t, tier.CI)
 	harness.Alone(t) // the libraries have their default timeouts
 	c := startProxiedCluster(t)
 	c.startClients()
@@ -222,7 +223,7 @@ func TestLongShardsBehindTheProxy(t *testing.T) {
 	harness.Equal(t, c.dial(c.ProxyPortOf(0)).Do("GET", key).Text, "1")
 
 	t.Run("the removed shard returns", func(t *testing.T) {
-		harness.NeedAllProcedures(t)
+		tier.Need(t, tier.Full)
 		harness.Must(t, c.Reshard(t.Context(), 3, 0))
 		third.T = t
 		harness.Eventually(t, func() error { return third.Try([]string{"GET", key}, "$1\r\n1") })

@@ -12,15 +12,13 @@ import (
 
 	"github.com/vedette-ha/vedette/integration/internal/harness"
 	"github.com/vedette-ha/vedette/internal/platform/child"
+	"github.com/vedette-ha/vedette/internal/testsupport/tier"
 )
 
 // vedette restart rolls through a supervised cluster with a service manager that acts asynchronously:
 // every process restarts once, and every shard is failed over and keeps its keys.
 func TestLongRestartSupervisedCluster(t *testing.T) {
-	harness.NeedLong(t)
-	if !*harness.AllProcedures {
-		t.Skip("-all-procedures runs it")
-	}
+	tier.Need(t, tier.Full)
 	harness.Alone(t)
 	c := harness.StartCluster(t, 3, "")
 	processes := append([]*child.Process(nil), c.Nodes...)

@@ -18,6 +18,7 @@ import (
 	link "github.com/vedette-ha/vedette/internal/client"
 	"github.com/vedette-ha/vedette/internal/reference"
 	"github.com/vedette-ha/vedette/internal/reference/loopback"
+	"github.com/vedette-ha/vedette/internal/testsupport/tier"
 )
 
 // checkClusterNameSelectsShards checks that CLI commands given a cluster name apply to all its shards.
@@ -350,7 +351,7 @@ func TestOpenSlotDelaysSupervision(t *testing.T) {
 // The only surviving sentinel runs SENTINEL RAFT TAKEOVER. The nodes still accept its commands, so it
 // can release them and supervise them again. Monitoring the cluster under a second name adds no shards.
 func TestLongSupervisionAfterRaftTakeover(t *testing.T) {
-	harness.NeedLong(t)
+	tier.Need(t, tier.CI)
 	harness.Parallel(t)
 	c := harness.StartCluster(t, 2, "", "--cluster-node-timeout", "60000")
 	first, second := c.Nodes[0], c.Nodes[1]

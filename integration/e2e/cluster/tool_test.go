@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/vedette-ha/vedette/integration/internal/harness"
+	"github.com/vedette-ha/vedette/internal/testsupport/tier"
 )
 
 // This test covers the vedette cluster command line. The simulator tests the operations themselves.
@@ -55,7 +56,7 @@ func TestClusterToolChecksBeforeMigrating(t *testing.T) {
 // The commands in docs/how-to/cluster-tools.md free a cluster from its lost sentinels, and then replace and
 // remove a live and a dead replica.
 func TestLongClusterToolsPage(t *testing.T) {
-	harness.NeedLong(t)
+	tier.Need(t, tier.CI)
 	harness.Parallel(t)
 	c := harness.StartClusterOf(t, 1, []string{harness.Vedette, harness.Vedette, harness.Vedette})
 	master := c.Nodes[0].Addr()

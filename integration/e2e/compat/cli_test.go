@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/integration/internal/harness"
+	"github.com/vedette-ha/vedette/internal/testsupport/skip"
 )
 
 // redis-cli's modes work as they do with Redis.
@@ -71,7 +72,7 @@ func TestRedisCLI(t *testing.T) {
 	t.Run("rdb", func(t *testing.T) {
 		file := filepath.Join(t.TempDir(), "copy.rdb")
 		harness.RedisCLI(t, p, "", "--rdb", file)
-		if check, err := exec.LookPath("redis-check-rdb"); err == nil {
+		if check, installed := skip.OptionalProgram(t, "redis-check-rdb"); installed {
 			out, err := harness.Output(t, exec.Command(check, file), harness.WaitTimeout)
 			if err != nil || !strings.Contains(out, "RDB looks OK") {
 				t.Errorf("%v: %s", err, out)

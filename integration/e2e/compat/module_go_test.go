@@ -10,11 +10,12 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/integration/internal/harness"
+	"github.com/vedette-ha/vedette/internal/testsupport/tier"
 )
 
 // The Go module in module/examples builds, loads and runs.
 func TestLongModuleInGo(t *testing.T) {
-	harness.NeedLong(t)
+	tier.Need(t, tier.CI)
 	harness.Parallel(t)
 	file := filepath.Join(t.TempDir(), "godelif.wasm")
 	build := exec.Command("go", "build", "-buildmode=c-shared", "-o", file, harness.RepoPath("module/examples/godelif"))
@@ -44,7 +45,7 @@ func TestLongModuleInGo(t *testing.T) {
 
 // The Go module in docs/how-to/modules.md builds, loads and runs as written.
 func TestLongModulesPageInGo(t *testing.T) {
-	harness.NeedLong(t)
+	tier.Need(t, tier.CI)
 	harness.Parallel(t)
 	const project = "github.com/vedette-ha/vedette"
 	dir := t.TempDir()

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/vedette-ha/vedette/integration/internal/harness"
+	"github.com/vedette-ha/vedette/internal/testsupport/tier"
 )
 
 // forEachTransport runs test with a proxy for a new server: once with tunnels, and once with a connection for
@@ -27,9 +28,10 @@ func forEachTransport(t *testing.T, start func(*testing.T, ...string) *harness.P
 	}
 }
 
-// The differential scripts also match Redis through the proxy. By default only a sample runs.
+// The differential scripts also match Redis through the proxy. Below the full tier, only a sample runs.
 func TestProxyDifferentialScripts(t *testing.T) {
 	harness.Parallel(t)
+	all := tier.Includes(t, tier.Full)
 	scripts, err := filepath.Glob("testdata/differential/*.txt")
 	harness.Must(t, err)
 	forEachTransport(t, startAsRedis7, func(t *testing.T, x harness.Proxy, ours *harness.Process, tunnels bool) {
@@ -41,7 +43,7 @@ func TestProxyDifferentialScripts(t *testing.T) {
 		for _, script := range scripts {
 			for _, proto := range []string{"2", "3"} {
 				name := strings.TrimSuffix(filepath.Base(script), ".txt") + "/resp" + proto
-				if !*harness.AllProxyTests && !slices.Contains(sample, name) {
+				if !all && !slices.Contains(sample, name) {
 					continue
 				}
 				t.Run(name, func(t *testing.T) {
@@ -59,7 +61,7 @@ func TestProxyRandomCommands(t *testing.T) {
 	harness.Parallel(t)
 	forEachTransport(t, harness.StartVedette, func(t *testing.T, x harness.Proxy, _ *harness.Process, tunnels bool) {
 		count := 500
-		if *harness.AllProxyTests {
+		if tier.Includes(t, tier.Full) {
 			count = *harness.RandomCommands
 		} else if tunnels {
 			count = 2000

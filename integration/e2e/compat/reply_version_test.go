@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/vedette-ha/vedette/integration/internal/harness"
+	"github.com/vedette-ha/vedette/internal/testsupport/tier"
 )
 
 // fillRecords gives the replies that describe records something to describe.
@@ -106,7 +107,7 @@ func TestReplyVersionsMatchTheManual(t *testing.T) {
 
 // The typed commands of older go-redis releases fail by default, and work with the reply-version of their time.
 func TestLongOlderGoRedis(t *testing.T) {
-	harness.NeedLong(t)
+	tier.Need(t, tier.CI)
 	harness.Parallel(t)
 	program := filepath.Join(t.TempDir(), "oldclients")
 	if out, err := exec.Command("go", "-C", "testdata/oldclients", "build", "-buildvcs=false", "-o", program, ".").CombinedOutput(); err != nil {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/vedette-ha/vedette/integration/internal/harness"
 	"github.com/vedette-ha/vedette/internal/testsupport/hang"
+	"github.com/vedette-ha/vedette/internal/testsupport/skip"
 )
 
 // CLIENT LIST has all of Redis 7.0's fields in the same order. Values match unless they depend on
@@ -159,7 +160,7 @@ func TestManyConnections(t *testing.T) {
 	want := 10_000
 	var limit syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit); err != nil || limit.Cur < uint64(want)+500 {
-		t.Skipf("need %d file descriptors, but the limit is %d", want, limit.Cur)
+		skip.Unsupported(t, fmt.Sprintf("needs %d file descriptors, but the limit is %d", want, limit.Cur))
 	}
 	p := harness.StartVedette(t, "--maxclients", fmt.Sprint(want+10))
 	conns := make([]net.Conn, 0, want)

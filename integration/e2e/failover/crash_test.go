@@ -3,7 +3,6 @@ package failover
 import (
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -13,6 +12,7 @@ import (
 
 	"github.com/vedette-ha/vedette/integration/internal/harness"
 	"github.com/vedette-ha/vedette/integration/internal/workload"
+	"github.com/vedette-ha/vedette/internal/testsupport/skip"
 )
 
 // Three Vedette sentinels handle a master crash, the old master's return, a planned failover and their
@@ -199,10 +199,8 @@ func killSentinels(t *testing.T, s *harness.Set) {
 			t.Error(err)
 		}
 	}
-	if redis, err := exec.LookPath("redis-server"); err == nil {
+	if redis, installed := skip.OptionalProgram(t, "redis-server"); installed {
 		checkRedisLoadsConf(t, redis, s.Sentinels[0], master)
-	} else {
-		t.Log("redis-server is not installed; skipping the sentinel.conf compatibility check")
 	}
 	var recorders []*harness.EventRecorder
 	for _, p := range s.Sentinels {

@@ -10,13 +10,14 @@ import (
 
 	"github.com/vedette-ha/vedette/integration/internal/harness"
 	"github.com/vedette-ha/vedette/internal/reference"
+	"github.com/vedette-ha/vedette/internal/testsupport/tier"
 )
 
 // The reference deployment's crash timeout makes failovers race with whatever happens next. A client of
 // the proxy keeps its connection and its exact count through a crash loop, a SHUTDOWN of all servers, and
 // a cold start in which the master comes last.
 func TestLongCrashTimeout(t *testing.T) {
-	harness.NeedLong(t)
+	tier.Need(t, tier.CI)
 	harness.Parallel(t)
 	s := harness.StartSet(t)
 	app := harness.Dial(t, s.AddProxy().Process)
@@ -77,7 +78,7 @@ func TestLongCrashTimeout(t *testing.T) {
 // A firewall's REJECT looks like a crash to a new connection. It causes a failover only if it also breaks
 // the connections of a quorum of sentinels, and then loses no write.
 func TestLongFirewallRejects(t *testing.T) {
-	harness.NeedLong(t)
+	tier.Need(t, tier.CI)
 	harness.Parallel(t)
 	x := startNoLossNetwork(t, harness.With(reference.CrashTimeout), harness.Timeouts(0, 0))
 	ctx, stop := context.WithCancel(t.Context())

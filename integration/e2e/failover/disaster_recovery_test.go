@@ -6,12 +6,13 @@ import (
 	"testing"
 
 	"github.com/vedette-ha/vedette/integration/internal/harness"
+	"github.com/vedette-ha/vedette/internal/testsupport/tier"
 )
 
 // After all servers have crashed without an AOF, each documented command makes the server that it names a
 // writable master.
 func TestLongDisasterRecoveryPages(t *testing.T) {
-	harness.NeedLong(t)
+	tier.Need(t, tier.CI)
 	harness.Parallel(t)
 	block := harness.CodeOf(t, "concepts/no-loss.md", "Disaster recovery: no in-sync server remains", "text")[0] +
 		"vedette cli -h 10.0.0.2 -p 26379 " + harness.CodeOf(t, "concepts/restarts.md", "Rolling back to older data", "text")[0]

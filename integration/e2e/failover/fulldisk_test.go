@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/integration/internal/harness"
+	"github.com/vedette-ha/vedette/internal/testsupport/skip"
 )
 
 // When the Raft leader's disk fills up, it reports the error and keeps serving queries. The other
@@ -87,7 +88,7 @@ func addSentinelOnSmallDisk(s *harness.Set) {
 	s.T.Helper()
 	unshare := harness.Need(s.T, "unshare")
 	if err := exec.Command(unshare, "-m", "mount", "-t", "tmpfs", "none", s.T.TempDir()).Run(); err != nil {
-		s.T.Skip("not allowed to mount a file system in a namespace")
+		skip.Unsupported(s.T, "not allowed to mount a file system in a namespace")
 	}
 	p := s.DefineSentinel(harness.Vedette)
 	store := filepath.Join(p.Dir, "store")

@@ -8,12 +8,13 @@ import (
 	"testing"
 
 	"github.com/vedette-ha/vedette/integration/internal/harness"
+	"github.com/vedette-ha/vedette/internal/testsupport/tier"
 )
 
 // Two of three hosts freeze, and an operator promotes the surviving Redis server by hand. Its writes either survive
 // through the advised command, or are reported as lost.
 func TestLongManualPromotionWithoutMajority(t *testing.T) {
-	harness.NeedLong(t)
+	tier.Need(t, tier.CI)
 	harness.Parallel(t)
 	redis := harness.Need(t, "redis-server")
 	for _, takeover := range []bool{false, true} {

@@ -14,12 +14,13 @@ import (
 
 	"github.com/vedette-ha/vedette/integration/internal/harness"
 	wire "github.com/vedette-ha/vedette/internal/client"
+	"github.com/vedette-ha/vedette/internal/testsupport/tier"
 )
 
 // In no-loss mode, no acknowledged write is lost when the master freezes between executing a write and
 // replying, or when the failover leader crashes at any step of a failover.
 func TestLongNoLossAmidFailovers(t *testing.T) {
-	harness.NeedLong(t)
+	tier.Need(t, tier.CI)
 	harness.Parallel(t)
 	x := startNoLossNetwork(t)
 	ctx, stop := context.WithCancel(t.Context())

@@ -11,13 +11,14 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/integration/internal/harness"
+	"github.com/vedette-ha/vedette/internal/testsupport/tier"
 )
 
 // The master is repeatedly partitioned together with a client that keeps writing, and is also frozen
 // every third time. In no-loss mode, no acknowledged write may be lost. Recovery time depends on disk
 // speed here, so only the simulator checks it.
 func TestLongNoLossInPartitions(t *testing.T) {
-	harness.NeedLong(t)
+	tier.Need(t, tier.CI)
 	harness.Parallel(t)
 	x := startNoLossNetwork(t)
 	ctx, stop := context.WithCancel(t.Context())

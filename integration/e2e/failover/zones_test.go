@@ -9,6 +9,7 @@ import (
 
 	"github.com/vedette-ha/vedette/integration/internal/harness"
 	"github.com/vedette-ha/vedette/integration/internal/workload"
+	"github.com/vedette-ha/vedette/internal/testsupport/tier"
 )
 
 // newZonedSet starts one server per zone, the first as master, and three sentinels in zones of their own.
@@ -30,7 +31,7 @@ func newZonedSet(t *testing.T, directives string, zones ...string) *harness.Set 
 // A standby replica is promoted only on request. One command moves the master to the standby site, after
 // which failovers stay there, and the same command moves it back.
 func TestLongStandbySite(t *testing.T) {
-	harness.NeedLong(t)
+	tier.Need(t, tier.CI)
 	harness.Parallel(t)
 	s := newZonedSet(t, "sentinel exclude-zones "+harness.MasterName+" west\n", "east", "east", "west", "west")
 	east, west := s.Servers[:2], s.Servers[2:]
@@ -71,7 +72,7 @@ func TestLongStandbySite(t *testing.T) {
 
 // With no-loss-other-zone, nothing is acknowledged that only one zone has.
 func TestLongNoLossOtherZone(t *testing.T) {
-	harness.NeedLong(t)
+	tier.Need(t, tier.CI)
 	harness.Parallel(t)
 	s := newZonedSet(t, "", "a", "a", "a")
 	s.SetNoLoss("yes")

@@ -8,6 +8,7 @@ import (
 
 	"github.com/vedette-ha/vedette/integration/internal/harness"
 	"github.com/vedette-ha/vedette/integration/internal/hosts"
+	"github.com/vedette-ha/vedette/internal/testsupport/tier"
 )
 
 // confirmed returns the manual's commands as an operator runs them who answers yes.
@@ -84,7 +85,7 @@ func TestApply(t *testing.T) {
 }
 
 func TestApplySettingsAndCredentials(t *testing.T) {
-	harness.NeedAllProcedures(t)
+	tier.Need(t, tier.Full)
 	hosts.Need(t)
 	harness.Alone(t)
 	f := installByApply(t)
@@ -158,7 +159,7 @@ func applyUninstall(t *testing.T, f *hosts.Fleet) {
 }
 
 func TestApplyHostChanges(t *testing.T) {
-	harness.NeedAllProcedures(t)
+	tier.Need(t, tier.Full)
 	hosts.Need(t)
 	harness.Alone(t)
 	f := installByApply(t, "10.0.0.4", "10.0.0.5")
@@ -191,7 +192,7 @@ func TestApplyHostChanges(t *testing.T) {
 
 // A deployment of the previous release is adopted and upgraded. A later upgrade fails, is undone, and succeeds.
 func TestApplyUpgrade(t *testing.T) {
-	harness.NeedAllProcedures(t)
+	tier.Need(t, tier.Full)
 	hosts.Need(t)
 	harness.Alone(t)
 	f, all := hosts.New(t), []string{"10.0.0.1", "10.0.0.2", "10.0.0.3", "app1", "backup1"}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/vedette-ha/vedette/integration/internal/harness"
 	"github.com/vedette-ha/vedette/integration/internal/hosts"
+	"github.com/vedette-ha/vedette/internal/testsupport/skip"
 )
 
 // What the examples of docs/how-to/clients.md leave out.
@@ -74,7 +75,7 @@ func runClientsPage(t *testing.T, f *hosts.Fleet) {
 	} {
 		t.Run(example.name, func(t *testing.T) {
 			if f.Command(example.probe).Run() != nil {
-				t.Skip("it is not installed")
+				skip.Missing(t, example.name)
 			}
 			if out, err := f.Try(hosts.From("app1", "vedette cli -e -h 10.0.0.1 -p 6380 del greeting\n"+setUp+example.command)); err != nil || !strings.Contains(out, "\nhello") {
 				t.Errorf("%v: %s", err, out)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/vedette-ha/vedette/integration/internal/harness"
 	"github.com/vedette-ha/vedette/integration/internal/hosts"
+	"github.com/vedette-ha/vedette/internal/testsupport/skip"
 )
 
 func TestMain(m *testing.M) { harness.Main(m) }
@@ -13,7 +14,7 @@ func TestMain(m *testing.M) { harness.Main(m) }
 // TestByHand boots hosts for make hosts.
 func TestByHand(t *testing.T) {
 	if !*harness.HoldHosts {
-		t.Skip("make hosts runs it")
+		skip.Manual(t, "make hosts")
 	}
 	if names := flag.Args(); len(names) > 0 {
 		hosts.New(t).Boot(names...)

@@ -7,48 +7,57 @@ import (
 
 	"github.com/vedette-ha/vedette/integration/internal/harness"
 	"github.com/vedette-ha/vedette/integration/internal/hosts"
+	"github.com/vedette-ha/vedette/internal/testsupport/tier"
 )
 
-// procedures returns the procedures of the operations manual. Each starts with three healthy hosts, of
-// which 10.0.0.1 is the master, and must leave a deployment that becomes healthy by itself.
-func procedures() map[string]func(*testing.T, *hosts.Fleet) {
-	return map[string]func(*testing.T, *hosts.Fleet){
-		"failover and maintenance": failOverAndPause,
-		"add and remove a host":    addAndRemoveHost,
-		"replace the master":       replaceMaster,
-		"reinstall the master":     reinstallMaster,
-		"renew certificates":       renewCertificates,
-		"rotate admin password":    rotateAdminPassword,
-		"rotate internal secrets":  rotateInternalSecrets,
-		"replace the CA":           replaceCA,
-		"lose a host in rotations": loseHostDuringRotations,
-		"rotate password":          rotateApplicationPassword,
-		"settings and users":       changeSettingsAndUsers,
-		"standby site":             switchSites,
-		"upgrade and rollback":     upgradeAndRollBack,
-		"power failure":            crashEverything,
-		"lose the master's host":   loseMasterHost,
-		"replace every host":       replaceEveryHost,
-		"renew a local proxy":      renewLocalProxy,
-	}
+// runProcedure runs a procedure of the operations manual with TLS and passwords under a writing client, and
+// then restarts everything. No acknowledged write is lost or repeated, and no user is locked out.
+//
+// A procedure starts with three healthy hosts, of which 10.0.0.1 is the master, and must leave a deployment
+// that becomes healthy by itself.
+func runProcedure(t *testing.T, procedure func(*testing.T, *hosts.Fleet)) {
+	tier.Need(t, tier.Full)
+	hosts.Need(t)
+	harness.Parallel(t)
+	f := hosts.Installed(t)
+	w := startWriter(f)
+	procedure(t, f)
+	checkAfterProcedure(f, w)
 }
 
-// Every procedure runs with TLS and passwords under a writing client, followed by a restart of
-// everything. No acknowledged write is lost or repeated, and no user is locked out.
-func TestProcedures(t *testing.T) {
-	hosts.Need(t)
-	harness.NeedAllProcedures(t)
-	harness.Parallel(t)
-	for name, procedure := range procedures() {
-		t.Run(name, func(t *testing.T) {
-			// One at a time: several deployments with TLS starve each other on a small host.
-			f := hosts.Installed(t)
-			w := startWriter(f)
-			procedure(t, f)
-			checkAfterProcedure(f, w)
-		})
-	}
-}
+func TestProceduresFailoverAndMaintenance(t *testing.T) { runProcedure(t, failOverAndPause) }
+
+func TestProceduresAddAndRemoveHost(t *testing.T) { runProcedure(t, addAndRemoveHost) }
+
+func TestProceduresReplaceMaster(t *testing.T) { runProcedure(t, replaceMaster) }
+
+func TestProceduresReinstallMaster(t *testing.T) { runProcedure(t, reinstallMaster) }
+
+func TestProceduresRenewCertificates(t *testing.T) { runProcedure(t, renewCertificates) }
+
+func TestProceduresRotateAdminPassword(t *testing.T) { runProcedure(t, rotateAdminPassword) }
+
+func TestProceduresRotateInternalSecrets(t *testing.T) { runProcedure(t, rotateInternalSecrets) }
+
+func TestProceduresReplaceCA(t *testing.T) { runProcedure(t, replaceCA) }
+
+func TestProceduresLoseHostInRotations(t *testing.T) { runProcedure(t, loseHostDuringRotations) }
+
+func TestProceduresRotatePassword(t *testing.T) { runProcedure(t, rotateApplicationPassword) }
+
+func TestProceduresSettingsAndUsers(t *testing.T) { runProcedure(t, changeSettingsAndUsers) }
+
+func TestProceduresStandbySite(t *testing.T) { runProcedure(t, switchSites) }
+
+func TestProceduresUpgradeAndRollback(t *testing.T) { runProcedure(t, upgradeAndRollBack) }
+
+func TestProceduresPowerFailure(t *testing.T) { runProcedure(t, crashEverything) }
+
+func TestProceduresLoseMastersHost(t *testing.T) { runProcedure(t, loseMasterHost) }
+
+func TestProceduresReplaceEveryHost(t *testing.T) { runProcedure(t, replaceEveryHost) }
+
+func TestProceduresRenewLocalProxy(t *testing.T) { runProcedure(t, renewLocalProxy) }
 
 func checkAfterProcedure(f *hosts.Fleet, w *fleetWriter) {
 	f.T.Helper()

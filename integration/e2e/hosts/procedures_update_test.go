@@ -7,13 +7,14 @@ import (
 
 	"github.com/vedette-ha/vedette/integration/internal/harness"
 	"github.com/vedette-ha/vedette/integration/internal/hosts"
+	"github.com/vedette-ha/vedette/internal/testsupport/tier"
 )
 
 // A deployment of revision 0 is upgraded and updated under a writing client, while a host is down. The
 // result survives a crash of everything, and serves a local proxy through the loss of the master's host.
 func TestUpdateDeployment(t *testing.T) {
+	tier.Need(t, tier.Full)
 	hosts.Need(t)
-	harness.NeedAllProcedures(t)
 	harness.Parallel(t)
 	old, f := harness.BuildRelease(t, harness.Revision0), hosts.New(t)
 	f.UseBinary(old)

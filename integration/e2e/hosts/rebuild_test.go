@@ -13,6 +13,7 @@ import (
 	"github.com/vedette-ha/vedette/integration/internal/harness"
 	"github.com/vedette-ha/vedette/integration/internal/hosts"
 	link "github.com/vedette-ha/vedette/internal/client"
+	"github.com/vedette-ha/vedette/internal/testsupport/tier"
 )
 
 const (
@@ -156,8 +157,8 @@ func checkOldHostIsLockedOut(f *hosts.Fleet, host string) {
 // The backup host follows a renewal and a rotation without a restart, and a change of options with one.
 // A rebuild to an earlier time, with most keys missing, is no data loss; its hosts start in any order.
 func TestBackupHost(t *testing.T) {
+	tier.Need(t, tier.Full)
 	hosts.Need(t)
-	harness.NeedAllProcedures(t)
 	harness.Parallel(t)
 	harness.Need(t, "jq")
 	f := hosts.Installed(t, "backup1")
@@ -187,8 +188,8 @@ func TestBackupHost(t *testing.T) {
 // With an unencrypted backup, a rebuild warns about passwords. It can be repeated, and never overwrites a
 // host from before it. A backup without the permission to read the users succeeds with a warning.
 func TestRebuildFromPlainBackup(t *testing.T) {
+	tier.Need(t, tier.Full)
 	hosts.Need(t)
-	harness.NeedAllProcedures(t)
 	harness.Parallel(t)
 	harness.Need(t, "jq")
 	harness.Need(t, "zstd")

@@ -16,6 +16,7 @@ import (
 	"github.com/vedette-ha/vedette/integration/internal/harness"
 	"github.com/vedette-ha/vedette/integration/internal/hosts"
 	link "github.com/vedette-ha/vedette/internal/client"
+	"github.com/vedette-ha/vedette/internal/testsupport/tier"
 )
 
 // undisturbed calls run while applications write through the local proxy and a sentinel's proxy, on one
@@ -71,8 +72,10 @@ func undisturbed(t *testing.T, f *hosts.Fleet, run func()) {
 	if got := strings.TrimSpace(f.Run("vedette cli -e -h 10.0.0.2 -p 6380 get undisturbed")); got != fmt.Sprint(acked.Load()) {
 		t.Errorf("%d writes were acknowledged, but the counter is %s", acked.Load(), got)
 	}
-	// A starved machine has elections of its own, so only the nightly run counts them.
-	if after := f.Run(state); after != before && *harness.AllProcedures || fmt.Sprint(f.Starts()) != starts {
+	// A starved machine has elections of its own, so only the full tier counts them.
+	after := f.Run(state)
+	elected := tier.Includes(t, tier.Full) && after != before
+	if elected || fmt.Sprint(f.Starts()) != starts {
 		t.Errorf("there was an election, a failover or a restart:\n%s\nthen\n%s", before, after)
 	}
 }
@@ -231,8 +234,8 @@ func loseHostDuringRotations(_ *testing.T, f *hosts.Fleet) {
 
 // A witness has no data server, but needs all secrets. After the rotations, the deployment can be rebuilt.
 func TestProceduresWithWitness(t *testing.T) {
+	tier.Need(t, tier.Full)
 	hosts.Need(t)
-	harness.NeedAllProcedures(t)
 	f := installWitnessFleet(t)
 	addBackupHost(f)
 	const onWitness = "ssh 10.0.0.3 vedette cli -h 10.0.0.3 -p 6380 "

@@ -11,6 +11,7 @@ import (
 
 	"github.com/vedette-ha/vedette/integration/internal/harness"
 	"github.com/vedette-ha/vedette/integration/internal/hosts"
+	"github.com/vedette-ha/vedette/internal/testsupport/tier"
 )
 
 // applyLayout installs a file on empty hosts.
@@ -57,7 +58,7 @@ func TestSets(t *testing.T) {
 
 // A set in use gains a cache and a sharded set, and loses the cache.
 func TestSetsComeAndGo(t *testing.T) {
-	harness.NeedAllProcedures(t)
+	tier.Need(t, tier.Full)
 	text := harness.CodeOf(t, "how-to/sets.md", "Adding a set", "yaml")[0]
 	first, others, _ := strings.Cut(text, "  pages")
 	pages, events := manualSets()
@@ -75,7 +76,7 @@ func TestSetsComeAndGo(t *testing.T) {
 
 // The procedures of a single set also work with the manual's three.
 func TestSetsProcedures(t *testing.T) {
-	harness.NeedAllProcedures(t)
+	tier.Need(t, tier.Full)
 	pages, events := manualSets()
 	f := applyLayout(t, harness.CodeOf(t, "how-to/sets.md", "Adding a set", "yaml")[0], "db4")
 	apps := []*hosts.Application{f.StartApplication("app1"), f.StartApplicationOf("app1", events)}
@@ -123,7 +124,7 @@ func TestSetsProcedures(t *testing.T) {
 }
 
 func TestShards(t *testing.T) {
-	harness.NeedAllProcedures(t)
+	tier.Need(t, tier.Full)
 	orders, jobs := hosts.Set{Addr: hosts.LocalProxy, Sharded: true}, hosts.Set{Name: "jobs", Addr: "127.0.0.1:6381"}
 	f := applyLayout(t, `hosts: [10.0.0.1, 10.0.0.2, 10.0.0.3]
 applications: [app1]
@@ -166,7 +167,7 @@ sets:
 
 // It logs how long each of ten sets pauses when a host loses power.
 func TestTenSetsLoseAHost(t *testing.T) {
-	harness.NeedAllProcedures(t)
+	tier.Need(t, tier.Full)
 	text, sets := "hosts: [10.0.0.1, 10.0.0.2, 10.0.0.3]\napplications: [app1]\nsets:\n  s0:\n", []hosts.Set{{Addr: hosts.LocalProxy}}
 	for n := 1; n < 10; n++ {
 		text, sets = text+fmt.Sprintf("  s%d:\n", n), append(sets, hosts.Set{Name: fmt.Sprint("s", n), Addr: fmt.Sprint("127.0.0.1:", 6380+n)})

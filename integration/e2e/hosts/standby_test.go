@@ -7,11 +7,12 @@ import (
 
 	"github.com/vedette-ha/vedette/integration/internal/harness"
 	"github.com/vedette-ha/vedette/integration/internal/hosts"
+	"github.com/vedette-ha/vedette/internal/testsupport/tier"
 )
 
 // The file and the commands of docs/how-to/standby.md work.
 func TestDistantStandby(t *testing.T) {
-	harness.NeedAllProcedures(t)
+	tier.Need(t, tier.Full)
 	hosts.Need(t)
 	harness.Alone(t)
 	f, east, west := hosts.New(t), []string{"10.0.0.1", "10.0.0.2", "10.0.0.3"}, []string{"10.0.0.4", "10.0.0.5"}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/vedette-ha/vedette/integration/internal/harness"
 	"github.com/vedette-ha/vedette/integration/internal/hosts"
+	"github.com/vedette-ha/vedette/internal/testsupport/tier"
 )
 
 // A fault is staged by a script on a host, or else by a loss of power. Without undo, the offered command must repair it.
@@ -58,7 +59,7 @@ func stoppedProxy() fault {
 }
 
 func TestStatusNamesTheCause(t *testing.T) {
-	harness.NeedAllProcedures(t)
+	tier.Need(t, tier.Full)
 	hosts.Need(t)
 	harness.Alone(t)
 	f := installByApply(t)

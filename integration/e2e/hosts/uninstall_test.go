@@ -5,6 +5,7 @@ import (
 
 	"github.com/vedette-ha/vedette/integration/internal/harness"
 	"github.com/vedette-ha/vedette/integration/internal/hosts"
+	"github.com/vedette-ha/vedette/internal/testsupport/tier"
 )
 
 // traces lists what a host has of Vedette, apart from the binary, the contents of its data directories and
@@ -43,7 +44,7 @@ func removeAndReinstall(t *testing.T, f *hosts.Fleet, deb string) {
 
 	on(`apt-get purge -qq vedette; test -n "$(ls /var/backups/orders)"`)
 	harness.Equal(t, on(traces), "")
-	if !*harness.AllProcedures {
+	if !tier.Includes(t, tier.Full) {
 		return
 	}
 	f.InstallPackage(deb, host)

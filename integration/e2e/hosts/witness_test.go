@@ -6,6 +6,7 @@ import (
 
 	"github.com/vedette-ha/vedette/integration/internal/harness"
 	"github.com/vedette-ha/vedette/integration/internal/hosts"
+	"github.com/vedette-ha/vedette/internal/testsupport/tier"
 )
 
 func installWitnessFleet(t *testing.T) *hosts.Fleet {
@@ -23,7 +24,7 @@ func installWitnessFleet(t *testing.T) *hosts.Fleet {
 	return f
 }
 
-// The table and the commands of docs/how-to/witness.md are true. The rows after the master's need -all-procedures.
+// The table and the commands of docs/how-to/witness.md are true. The rows after the master's are in the full tier.
 func TestWitness(t *testing.T) {
 	hosts.Need(t)
 	harness.Parallel(t)
@@ -35,7 +36,7 @@ func TestWitness(t *testing.T) {
 	f.AwaitOutput(onSecond+"set alone 1", "OK")
 	f.AwaitOutput("vedette status", "only one copy")
 	f.Run(onSecond + "get before | grep -x 1")
-	if !*harness.AllProcedures {
+	if !tier.Includes(t, tier.Full) {
 		return
 	}
 	f.Run("ssh 10.0.0.1 systemctl start vedette-server vedette-sentinel")
@@ -58,8 +59,8 @@ func TestWitness(t *testing.T) {
 
 // The tools and the procedures work with a witness, and lose no acknowledged write.
 func TestWitnessProcedures(t *testing.T) {
+	tier.Need(t, tier.Full)
 	hosts.Need(t)
-	harness.NeedAllProcedures(t)
 	harness.Parallel(t)
 	f := installWitnessFleet(t)
 	f.Add("10.0.0.4", "app1", "backup1")

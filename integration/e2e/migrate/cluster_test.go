@@ -11,6 +11,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/admin/shards"
 	"github.com/vedette-ha/vedette/internal/cutover"
 	"github.com/vedette-ha/vedette/internal/slot"
+	"github.com/vedette-ha/vedette/internal/testsupport/tier"
 )
 
 // tags are the hash tags of the three shards, in order.
@@ -132,7 +133,7 @@ func (c *cluster) checkMoved(target *harness.Set, w *writer, lossless bool) {
 }
 
 func TestLongMigrateCluster(t *testing.T) {
-	harness.NeedLong(t)
+	tier.Need(t, tier.CI)
 	harness.Parallel(t)
 	source, target := startCluster(t, 0), harness.StartSet(t)
 	w := startWriter(t, source.nodes, target.Servers, logs()...)
@@ -161,8 +162,7 @@ func TestLongMigrateCluster(t *testing.T) {
 
 // Slot migrations, a flush and a shard that loses its data neither lose nor resurrect a key.
 func TestLongMigrateChangingCluster(t *testing.T) {
-	harness.NeedLong(t)
-	needAll(t)
+	tier.Need(t, tier.Full)
 	harness.Parallel(t)
 	source, set := startCluster(t, 0), harness.StartSet(t)
 	target, a, b := set.Servers[0], source.nodes[0], source.nodes[1]
@@ -238,8 +238,7 @@ func awaitOutput(t *testing.T, r *harness.RunningTool, text string) {
 
 // Each victim is killed in each phase.
 func TestLongMigrateClusterWithKills(t *testing.T) {
-	harness.NeedLong(t)
-	needAll(t)
+	tier.Need(t, tier.Full)
 	for _, victim := range []string{"driver", "source master", "source replica", "target master"} {
 		t.Run(victim, func(t *testing.T) {
 			harness.Parallel(t)
@@ -298,8 +297,7 @@ func TestLongMigrateClusterWithKills(t *testing.T) {
 
 // All types arrive through the merged snapshots and through the streams, and a manual failover needs no new copy.
 func TestLongMigrateClusterTypes(t *testing.T) {
-	harness.NeedLong(t)
-	needAll(t)
+	tier.Need(t, tier.Full)
 	harness.Parallel(t)
 	source, target := startCluster(t, 1), harness.StartSet(t)
 	fill := func(prefix string, elements int) {

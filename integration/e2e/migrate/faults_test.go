@@ -6,17 +6,18 @@ import (
 	"testing"
 
 	"github.com/vedette-ha/vedette/integration/internal/harness"
+	"github.com/vedette-ha/vedette/internal/testsupport/tier"
 )
 
 // startSides starts a target, and a source with the key a.
 func startSides(t *testing.T, sourceLines ...string) (*harness.Set, *harness.Process) {
-	needAll(t)
+	tier.Need(t, tier.Full)
 	return startSampledSides(t, sourceLines...)
 }
 
 // startSampledSides is startSides for the tests that make test-long runs too.
 func startSampledSides(t *testing.T, sourceLines ...string) (*harness.Set, *harness.Process) {
-	harness.NeedLong(t)
+	tier.Need(t, tier.CI)
 	harness.Parallel(t)
 	set, source := harness.StartSet(t), startSource(t, sourceLines...)
 	want(t, source, "SET a 1", "OK")

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/vedette-ha/vedette/integration/internal/harness"
+	"github.com/vedette-ha/vedette/internal/testsupport/tier"
 )
 
 // awaitInfo waits until a server's INFO has the given text.
@@ -24,8 +25,7 @@ func awaitInfo(t *testing.T, p *harness.Process, text string) {
 
 // The driver dies after the target has loaded the first copy, and before the marker says so.
 func TestLongMigrateProtectsUnrecordedCopy(t *testing.T) {
-	harness.NeedLong(t)
-	needAll(t)
+	tier.Need(t, tier.Full)
 	harness.Parallel(t)
 	set, source := harness.StartSet(t), startSource(t, "rdb-key-save-delay 500000")
 	want(t, source, "MSET a 1 b 1 c 1 d 1", "OK")
@@ -48,8 +48,7 @@ func TestLongMigrateProtectsUnrecordedCopy(t *testing.T) {
 
 // A command that the source failed long before the rollback leaves the numbers of keys equal.
 func TestLongRollbackAfterFailedCommand(t *testing.T) {
-	harness.NeedLong(t)
-	needAll(t)
+	tier.Need(t, tier.Full)
 	harness.Parallel(t)
 	set, source := harness.StartSet(t), startSource(t, `rename-command APPEND ""`)
 	want(t, source, "SET a 1", "OK")
@@ -63,8 +62,7 @@ func TestLongRollbackAfterFailedCommand(t *testing.T) {
 }
 
 func TestLongMigrateUnreadableKeys(t *testing.T) {
-	harness.NeedLong(t)
-	needAll(t)
+	tier.Need(t, tier.Full)
 	harness.Parallel(t)
 	set, source := harness.StartSet(t), startSource(t, "user mover on >secret ~* &* +@all -@list")
 	set.Env = []string{"VEDETTE_SOURCE_USER=mover", "VEDETTE_SOURCE_PASSWORD=secret"}
@@ -77,8 +75,7 @@ func TestLongMigrateUnreadableKeys(t *testing.T) {
 
 // Vedette's sentinels keep failing over, so the fence must hold on whichever server they promote.
 func TestLongMigrateFromVedetteSentinels(t *testing.T) {
-	harness.NeedLong(t)
-	needAll(t)
+	tier.Need(t, tier.Full)
 	harness.Parallel(t)
 	redis := harness.Need(t, "redis-server")
 	source := harness.StartSet(t, harness.Plain, harness.NoSyncDelay, harness.ShortTimers, harness.Servers(redis, redis, redis))
@@ -109,8 +106,7 @@ func TestLongMigrateFromVedetteSentinels(t *testing.T) {
 
 // The fence has no effect on a replica, so a source with writable replicas must not become one.
 func TestLongMigrateWritableReplica(t *testing.T) {
-	harness.NeedLong(t)
-	needAll(t)
+	tier.Need(t, tier.Full)
 	harness.Parallel(t)
 	set, source := harness.StartSet(t), startSource(t, "replica-read-only no")
 	want(t, source, "SET a 1", "OK")

@@ -12,6 +12,7 @@ import (
 	"github.com/vedette-ha/vedette/integration/internal/harness"
 	"github.com/vedette-ha/vedette/internal/cutover"
 	"github.com/vedette-ha/vedette/internal/reference"
+	"github.com/vedette-ha/vedette/internal/testsupport/tier"
 )
 
 // writer appends unique numbers to lists, on whichever server of either side accepts them.
@@ -96,11 +97,11 @@ func listOf(s *harness.Set) (list []string) {
 }
 
 func TestLongMigrateWithKills(t *testing.T) {
-	harness.NeedLong(t)
+	tier.Need(t, tier.CI)
 	t.Run("sample", func(t *testing.T) {
 		migrateWithKills(t, map[cutover.Phase]string{cutover.Copying: "driver", cutover.Following: "target master", cutover.Fencing: "driver", cutover.Closing: "driver"})
 	})
-	if !*harness.AllProcedures {
+	if !tier.Includes(t, tier.Full) {
 		return
 	}
 	for _, victim := range []string{"driver", "source master", "source replica", "source sentinel", "target master", "target replica", "target sentinel"} {

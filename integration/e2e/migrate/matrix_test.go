@@ -21,29 +21,89 @@ import (
 	"github.com/vedette-ha/vedette/integration/internal/harness"
 	"github.com/vedette-ha/vedette/internal/cutover"
 	"github.com/vedette-ha/vedette/internal/reference"
+	"github.com/vedette-ha/vedette/internal/testsupport/tier"
 )
 
-var allFaults = flag.Bool("all-faults", false, "run every case of TestLongFaultInEachPhase, which takes hours; select some with -run")
+// faultCase is a fault that strikes in one phase of a migration from one kind of source.
+type faultCase struct {
+	kind  string
+	phase cutover.Phase
+	fault string
+}
 
-// TestLongFaultInEachPhase crosses each kind of source with each phase and each fault. Afterward, both sides are never
-// writable, one is at the latest after the command that was printed, and exit status 0 means that it has all the data.
-func TestLongFaultInEachPhase(t *testing.T) {
-	harness.NeedLong(t)
-	sample := []string{"sentinel,fencing,unwritable-sentinel", "server,opening,SIGINT", "server,closing,SIGKILL", "server,open,lose-target"}
-	random := rand.New(rand.NewPCG(harness.Seed(t), 0))
+func (c faultCase) String() string { return fmt.Sprintf("%s,%s,%s", c.kind, c.phase, c.fault) }
+
+// faultCases crosses each kind of source with each phase and each fault.
+func faultCases() (cases []faultCase) {
 	for _, kind := range []string{"server", "sentinel", "cluster", "scan"} {
+		canRollBack := kind == "server" || kind == "sentinel"
 		for _, phase := range phases() {
-			if phase.Rank() >= cutover.Open.Rank() && (kind == "cluster" || kind == "scan") { // these cannot roll back
+			if phase.Rank() >= cutover.Open.Rank() && !canRollBack {
 				continue
 			}
-			all := faults(kind)
-			for _, fault := range slices.Sorted(maps.Keys(all)) {
-				name := fmt.Sprintf("%s,%s,%s", kind, phase, fault)
-				if *allFaults || slices.Contains(sample, name) || *harness.AllProcedures && random.IntN(30) == 0 {
-					t.Run(name, func(t *testing.T) { startScene(t, kind).suffer(phase, fault, all[fault]) })
-				}
+			for _, fault := range slices.Sorted(maps.Keys(faults(kind))) {
+				cases = append(cases, faultCase{kind, phase, fault})
 			}
 		}
+	}
+	return cases
+}
+
+// coveringSample returns random cases that include every fault, and every phase of every kind of source.
+func coveringSample(seed uint64) (sample []faultCase) {
+	cases := faultCases()
+	rand.New(rand.NewPCG(seed, 0)).Shuffle(len(cases), func(i, j int) { cases[i], cases[j] = cases[j], cases[i] })
+	covered := map[string]bool{}
+	// The first pass takes the cases that add both a fault and a phase, which keeps the sample small.
+	for _, wanted := range []int{2, 1} {
+		for _, c := range cases {
+			added := slices.DeleteFunc([]string{c.fault, c.kind + "," + string(c.phase)}, func(name string) bool { return covered[name] })
+			if len(added) < wanted {
+				continue
+			}
+			sample = append(sample, c)
+			for _, name := range added {
+				covered[name] = true
+			}
+		}
+	}
+	return sample
+}
+
+func TestSampleCoversEachPhaseAndFault(t *testing.T) {
+	for seed := range uint64(20) {
+		sample := coveringSample(seed)
+		for _, c := range faultCases() {
+			hasFault := slices.ContainsFunc(sample, func(s faultCase) bool { return s.fault == c.fault })
+			hasPhase := slices.ContainsFunc(sample, func(s faultCase) bool { return s.kind == c.kind && s.phase == c.phase })
+			if !hasFault || !hasPhase {
+				t.Fatalf("the sample of seed %d does not cover %v", seed, c)
+			}
+		}
+	}
+}
+
+// After a fault in any phase, both sides are never writable, one is at the latest after the command that was
+// printed, and exit status 0 means that it has all the data.
+//
+// All cases take hours. The tier ci runs four, and the full tier adds a sample that -random.seed chooses.
+// -run TestLongFaultInEachPhase/PATTERN selects among all cases.
+func TestLongFaultInEachPhase(t *testing.T) {
+	tier.Need(t, tier.CI)
+	harness.Parallel(t)
+	cases := []faultCase{
+		{"sentinel", cutover.Fencing, "unwritable-sentinel"},
+		{"server", cutover.Opening, "SIGINT"},
+		{"server", cutover.Closing, "SIGKILL"},
+		{"server", cutover.Open, "lose-target"},
+	}
+	if strings.Contains(flag.Lookup("test.run").Value.String(), "/") {
+		cases = faultCases()
+	} else if tier.Includes(t, tier.Full) {
+		cases = append(cases, coveringSample(harness.Seed(t))...)
+	}
+	for _, c := range cases {
+		t.Run(c.String(), func(t *testing.T) { startScene(t, c.kind).suffer(c.phase, c.fault, faults(c.kind)[c.fault]) })
 	}
 }
 

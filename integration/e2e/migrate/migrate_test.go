@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/vedette-ha/vedette/integration/internal/harness"
+	"github.com/vedette-ha/vedette/internal/testsupport/tier"
 )
 
 func TestMain(m *testing.M) {
@@ -45,8 +46,7 @@ func want(t *testing.T, p *harness.Process, command, text string) {
 }
 
 func TestLongMigrateServer(t *testing.T) {
-	harness.NeedLong(t)
-	needAll(t)
+	tier.Need(t, tier.Full)
 	harness.Parallel(t)
 	set := harness.StartSet(t)
 	target := set.Servers[0]

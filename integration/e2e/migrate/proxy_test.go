@@ -7,13 +7,13 @@ import (
 	"testing"
 
 	"github.com/vedette-ha/vedette/integration/internal/harness"
+	"github.com/vedette-ha/vedette/internal/testsupport/tier"
 )
 
 // One connection through a proxy counts without an error, a gap or a repetition across a cutover and a rollback.
 // Another stays blocked in a pop during the rollback. The commands are those of docs/how-to/migrate.md.
 func TestLongMigrateBehindProxy(t *testing.T) {
-	harness.NeedLong(t)
-	needAll(t)
+	tier.Need(t, tier.Full)
 	harness.Parallel(t)
 	redis := harness.Need(t, "redis-server")
 	source := harness.StartSet(t, harness.Plain, harness.NoSyncDelay, harness.Servers(redis, redis, redis), harness.Sentinels(redis, 3), harness.BareSentinels)
@@ -60,11 +60,4 @@ func TestLongMigrateBehindProxy(t *testing.T) {
 	harness.Must(t, err)
 	harness.Equal(t, job.Raw, "*2\r\n$4\r\njobs\r\n$3\r\njob\r\n")
 	target.MustTool([]string{"No migration"}, finish...)
-}
-
-// needAll skips a test that only `make nightly` runs.
-func needAll(t *testing.T) {
-	if !*harness.AllProcedures {
-		t.Skip("needs -all-procedures")
-	}
 }

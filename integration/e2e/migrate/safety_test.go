@@ -14,11 +14,11 @@ import (
 
 	"github.com/vedette-ha/vedette/integration/internal/harness"
 	"github.com/vedette-ha/vedette/internal/cutover"
+	"github.com/vedette-ha/vedette/internal/testsupport/tier"
 )
 
 func nightlyScene(t *testing.T, kind string) *scene {
-	harness.NeedLong(t)
-	needAll(t)
+	tier.Need(t, tier.Full)
 	return startScene(t, kind)
 }
 

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/vedette-ha/vedette/integration/internal/harness"
+	"github.com/vedette-ha/vedette/internal/testsupport/tier"
 )
 
 // startShardedTarget starts two supervised shards in no-loss mode.
@@ -24,7 +25,7 @@ func startShardedTarget(t *testing.T) (*harness.Set, *cluster) {
 
 // Writes survive the death of the driver and a failover of a shard.
 func TestLongMigrateIntoShards(t *testing.T) {
-	harness.NeedLong(t)
+	tier.Need(t, tier.CI)
 	harness.Parallel(t)
 	source := startSource(t)
 	set, target := startShardedTarget(t)
@@ -60,8 +61,7 @@ func TestLongMigrateIntoShards(t *testing.T) {
 }
 
 func TestLongMigrateOtherSourcesIntoShards(t *testing.T) {
-	harness.NeedLong(t)
-	needAll(t)
+	tier.Need(t, tier.Full)
 	harness.Parallel(t)
 	set, target := startShardedTarget(t)
 	migrate := func(text, command string) {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/vedette-ha/vedette/integration/internal/harness"
 	"github.com/vedette-ha/vedette/internal/testsupport/testca"
+	"github.com/vedette-ha/vedette/internal/testsupport/tier"
 )
 
 // startSentinel starts a Redis Sentinel, and waits until it is connected to the master.
@@ -26,8 +27,7 @@ func startSentinel(t *testing.T, master *harness.Process) *harness.Process {
 
 // Sentinels outside the fence would promote a replica, and overwrite the master after a rollback.
 func TestLongMigrateUnnamedSentinels(t *testing.T) {
-	harness.NeedLong(t)
-	needAll(t)
+	tier.Need(t, tier.Full)
 	harness.Parallel(t)
 	set, source := harness.StartSet(t), startSource(t)
 	replica := startSource(t, "replicaof 127.0.0.1 "+strconv.Itoa(source.Port))
@@ -59,8 +59,7 @@ func TestLongMigrateUnnamedSentinels(t *testing.T) {
 }
 
 func TestLongMigrateSourceCredentials(t *testing.T) {
-	harness.NeedLong(t)
-	needAll(t)
+	tier.Need(t, tier.Full)
 	harness.Parallel(t)
 	ca, port := testca.New(t), strconv.Itoa(harness.FreePort(t))
 	cert, key := ca.Issue("source", time.Hour)
@@ -103,8 +102,7 @@ func TestLongMigrateSourceCredentials(t *testing.T) {
 }
 
 func TestLongMigrateChecksMemory(t *testing.T) {
-	harness.NeedLong(t)
-	needAll(t)
+	tier.Need(t, tier.Full)
 	harness.Parallel(t)
 	set, source := harness.StartSet(t), startSource(t, "databases 32")
 	want(t, source, "SET far 1", "OK")
@@ -132,8 +130,7 @@ func TestLongMigrateKeepsTheLimitOfTheTarget(t *testing.T) {
 }
 
 func TestLongMigrateUnwritableConfiguration(t *testing.T) {
-	harness.NeedLong(t)
-	needAll(t)
+	tier.Need(t, tier.Full)
 	harness.Parallel(t)
 	set, source := harness.StartSet(t), startSource(t)
 	file := harness.InfoFields(harness.Dial(t, source).Do("INFO", "server").Text)["config_file"]

@@ -19,6 +19,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/admin"
 	wire "github.com/vedette-ha/vedette/internal/client"
 	"github.com/vedette-ha/vedette/internal/testsupport/hang"
+	"github.com/vedette-ha/vedette/internal/testsupport/skip"
 )
 
 // graySet is a deployment on three sandboxed hosts, each with a server and a sentinel. Host 0 has the
@@ -160,7 +161,7 @@ func (g *graySet) run(host int, line string) {
 	g.T.Helper()
 	words := strings.Fields(line)
 	if _, err := g.net.Hosts[host].Run(g.T.Context(), "", harness.Need(g.T, words[0]), words[1:]...); err != nil {
-		g.T.Skip("the kernel lacks a feature: ", err)
+		skip.Unsupported(g.T, "the kernel lacks a feature: ", err)
 	}
 }
 

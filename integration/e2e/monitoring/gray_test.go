@@ -16,6 +16,8 @@ import (
 
 	"github.com/vedette-ha/vedette/integration/internal/harness"
 	"github.com/vedette-ha/vedette/internal/admin"
+	"github.com/vedette-ha/vedette/internal/testsupport/skip"
+	"github.com/vedette-ha/vedette/internal/testsupport/tier"
 )
 
 // grayFailure is a fault that degrades service while every process keeps running.
@@ -41,14 +43,16 @@ const (
 // Each gray failure is diagnosed by vedette status and by every sentinel, and the diagnosis clears when
 // the fault ends. To score another version, pass -binary.
 func TestGrayFailures(t *testing.T) {
-	if !*harness.Gray {
-		t.Skip("make nightly runs it")
-	}
+	tier.Need(t, tier.CI)
+	harness.Parallel(t)
 	var mu sync.Mutex
 	score := map[string]int{}
 	t.Cleanup(func() { t.Log("score: ", score) })
 	for _, f := range grayFailures() {
 		t.Run(f.name, func(t *testing.T) {
+			if !f.quick {
+				tier.Need(t, tier.Full)
+			}
 			harness.Parallel(t)
 			f.test(t, func(verdict string) {
 				mu.Lock()
@@ -56,20 +60,6 @@ func TestGrayFailures(t *testing.T) {
 				score[verdict]++
 			})
 		})
-	}
-}
-
-// TestLongGrayFailures is the quick part of TestGrayFailures.
-func TestLongGrayFailures(t *testing.T) {
-	harness.NeedLong(t)
-	harness.Parallel(t)
-	for _, f := range grayFailures() {
-		if f.quick {
-			t.Run(f.name, func(t *testing.T) {
-				harness.Parallel(t)
-				f.test(t, func(string) {})
-			})
-		}
 	}
 }
 
@@ -288,7 +278,7 @@ func (g *graySet) delayDNS(d time.Duration) {
 func (g *graySet) delayFsync(host int, d time.Duration) {
 	h := g.net.Hosts[host]
 	if err := h.FsyncError(); err != nil {
-		g.T.Skip(err)
+		skip.Unsupported(g.T, err)
 	}
 	h.AddFsyncDelay(d)
 	g.undo = append(g.undo, func() { h.AddFsyncDelay(-d) })

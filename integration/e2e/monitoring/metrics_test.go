@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/integration/internal/harness"
+	"github.com/vedette-ha/vedette/internal/testsupport/skip"
 )
 
 // monitored is a replica set whose processes serve HTTP on the given ports.
@@ -268,7 +269,7 @@ func TestMonitoringPage(t *testing.T) {
 func TestIOThreadMetrics(t *testing.T) {
 	harness.Parallel(t)
 	if runtime.GOOS != "linux" {
-		t.Skip("I/O threads need Linux")
+		skip.Unsupported(t, "I/O threads need Linux")
 	}
 	port := strconv.Itoa(harness.FreePort(t))
 	harness.Dial(t, harness.StartVedette(t, "--io-threads", "3", "--http-port", port)).Do("PING")

@@ -17,6 +17,7 @@ import (
 
 	"github.com/vedette-ha/vedette/integration/internal/harness"
 	"github.com/vedette-ha/vedette/internal/admin"
+	"github.com/vedette-ha/vedette/internal/testsupport/tier"
 )
 
 // faultCase is a fault to inject into a running replica set, with its expected diagnosis.
@@ -37,7 +38,7 @@ type faultCase struct {
 // vedette status, SENTINEL WHY and the dashboard report the same first finding for each fault, and the
 // suggested commands restore the replica set to health.
 func TestLongRemedies(t *testing.T) {
-	harness.NeedLong(t)
+	tier.Need(t, tier.CI)
 	harness.Parallel(t)
 	s := harness.StartServers(t, harness.Plain)
 	s.SentinelLines = fmt.Sprintf("sentinel http-port %d\n", harness.FreePort(t))
@@ -210,7 +211,7 @@ func faultCases() []faultCase {
 // A partitioned sentinel reports the partition and refers the operator to the other sentinels. They
 // report the unreachable host as a single finding.
 func TestLongPartitionedSentinel(t *testing.T) {
-	harness.NeedLong(t)
+	tier.Need(t, tier.CI)
 	harness.Parallel(t)
 	n := harness.NewNetwork(t, 3)
 	s := harness.StartSet(t, harness.Plain, harness.On(n), harness.Timeouts(2*time.Second, 3*time.Minute))
@@ -240,7 +241,7 @@ func TestLongPartitionedSentinel(t *testing.T) {
 // Three sentinels configured with a quorum of five never bootstrap a cluster. The remedy must therefore
 // list one command per sentinel.
 func TestLongQuorumOfFive(t *testing.T) {
-	harness.NeedLong(t)
+	tier.Need(t, tier.CI)
 	harness.Parallel(t)
 	n := harness.NewNetwork(t, 3)
 	s := harness.StartServers(t, harness.Plain, harness.On(n), harness.Timeouts(2*time.Second, 3*time.Minute), harness.Quorum(5))

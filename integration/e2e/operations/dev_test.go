@@ -18,6 +18,7 @@ import (
 
 	"github.com/vedette-ha/vedette/integration/internal/harness"
 	"github.com/vedette-ha/vedette/internal/platform/child"
+	"github.com/vedette-ha/vedette/internal/testsupport/skip"
 )
 
 // devStatus is the output of `vedette dev --json`.
@@ -186,9 +187,11 @@ func checkDevControlClients(s *devSession) {
 			cmd.Env = append(os.Environ(), "NODE_PATH=/usr/share/nodejs")
 			return harness.Output(s.t, cmd, harness.WaitTimeout)
 		}
-		if _, err := exec.LookPath(c.program); err != nil {
+		if _, installed := skip.OptionalProgram(s.t, c.program); !installed {
 			continue
-		} else if _, err := run(c.probe); err != nil {
+		}
+		if _, err := run(c.probe); err != nil {
+			skip.Part(s.t, skip.Reason{Kind: skip.KindMissing, Detail: "the Redis library of " + c.program})
 			continue
 		}
 		if out, err := run(c.script); err != nil || !strings.Contains(out, "OK Nothing to heal") {
@@ -289,7 +292,7 @@ func TestDevPage(t *testing.T) {
 func TestDevPagePython(t *testing.T) {
 	const python = "/usr/bin/python3"
 	if exec.Command(python, "-c", "import redis").Run() != nil {
-		t.Skip("python3-redis is not installed")
+		skip.Missing(t, "python3-redis")
 	}
 	harness.Parallel(t)
 	cmd := exec.Command(python, "-c", harness.CodeOf(t, "how-to/dev.md", "Test suites", "python")[0])

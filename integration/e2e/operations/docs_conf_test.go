@@ -14,6 +14,7 @@ import (
 
 	"github.com/vedette-ha/vedette/integration/internal/harness"
 	"github.com/vedette-ha/vedette/internal/testsupport/hang"
+	"github.com/vedette-ha/vedette/internal/testsupport/skip"
 	"github.com/vedette-ha/vedette/internal/testsupport/testca"
 )
 
@@ -22,7 +23,7 @@ import (
 func TestEveryConfBlockStarts(t *testing.T) {
 	harness.Parallel(t)
 	if err := exec.Command(harness.Need(t, "unshare"), "--net", harness.Need(t, "ip"), "link", "set", "lo", "up").Run(); err != nil {
-		t.Skip("needs permission to create a network namespace")
+		skip.Unsupported(t, "needs permission to create a network namespace")
 	}
 	blocks := 0
 	err := filepath.WalkDir(harness.RepoPath("."), func(page string, _ fs.DirEntry, err error) error {

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/vedette-ha/vedette/integration/internal/harness"
+	"github.com/vedette-ha/vedette/internal/testsupport/tier"
 )
 
 // exemption excuses the tagged blocks of a page that match a pattern from being run.
@@ -103,7 +104,7 @@ func TestEveryBlockIsRun(t *testing.T) {
 // The runbooks' vedette commands succeed on the reference deployment. This omits other programs, such as
 // journalctl, and the commands for a Redis Cluster.
 func TestLongRunbookCommands(t *testing.T) {
-	harness.NeedLong(t)
+	tier.Need(t, tier.CI)
 	harness.Parallel(t)
 	s := harness.StartSet(t)
 	done := map[string]bool{}

@@ -14,6 +14,7 @@ import (
 	"github.com/vedette-ha/vedette/integration/internal/harness"
 	"github.com/vedette-ha/vedette/internal/admin/shards"
 	link "github.com/vedette-ha/vedette/internal/client"
+	"github.com/vedette-ha/vedette/internal/testsupport/tier"
 )
 
 // drill is a `vedette drill run` process.
@@ -213,7 +214,7 @@ func TestDrillOnRedis(t *testing.T) {
 
 // The move-slots, kill-master and freeze-master drills pass on the shards of a supervised cluster.
 func TestLongDrillOfShard(t *testing.T) {
-	harness.NeedLong(t)
+	tier.Need(t, tier.CI)
 	harness.Parallel(t)
 	// The long node timeout keeps the cluster from holding its own elections.
 	c := harness.StartCluster(t, 3, "", "--cluster-node-timeout", "60000")

@@ -7,13 +7,14 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/integration/internal/harness"
+	"github.com/vedette-ha/vedette/internal/testsupport/tier"
 )
 
 // Three Redis Sentinels are replaced one by one with Vedette, keeping their configuration files, and
 // then rolled back. The master is killed at each stage. The sentinels must agree on one new master, no
 // replicated data may be lost, and the old master must rejoin as a replica.
 func TestLongRollingReplacement(t *testing.T) {
-	harness.NeedLong(t)
+	tier.Need(t, tier.CI)
 	harness.Parallel(t)
 	redis := harness.Need(t, "redis-server")
 	s := harness.StartSet(t, harness.Plain, harness.Servers(harness.Vedette, redis, harness.Vedette), harness.Sentinels(redis, 3))

@@ -9,12 +9,13 @@ import (
 
 	"github.com/vedette-ha/vedette/integration/internal/harness"
 	"github.com/vedette-ha/vedette/internal/info"
+	"github.com/vedette-ha/vedette/internal/testsupport/tier"
 )
 
 // With the derived maxmemory, a full cache stays within the limit while its whole dataset is replaced during a
 // full sync and an AOF rewrite. The servers run without a cgroup limit, which would make them collect earlier.
 func TestLongMaxmemoryHeadroom(t *testing.T) {
-	harness.NeedLong(t)
+	tier.Need(t, tier.CI)
 	benchmark := harness.Need(t, "redis-benchmark")
 	for _, limit := range []int64{150 << 20, 400 << 20} {
 		safe, _ := info.SafeMaxmemory([]*info.Server{{ReportsCgroup: true, CgroupLimit: limit, MemorySystem: 1 << 40}})

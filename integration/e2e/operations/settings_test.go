@@ -14,6 +14,7 @@ import (
 
 	"github.com/vedette-ha/vedette/integration/internal/harness"
 	"github.com/vedette-ha/vedette/internal/desired"
+	"github.com/vedette-ha/vedette/internal/testsupport/tier"
 )
 
 // queryWithLogin logs in on a new connection and sends one command. login is "PASSWORD" or "USER PASSWORD".
@@ -160,7 +161,7 @@ func TestDriftIsReportedAndManaged(t *testing.T) {
 
 // The sentinels revert changes by hand until a setting is unset, and a difference can be ignored.
 func TestLongManagedSettingsAreKept(t *testing.T) {
-	harness.NeedLong(t)
+	tier.Need(t, tier.CI)
 	harness.Parallel(t)
 	s := newProtectedSet(t, "", harness.Vedette, harness.Vedette)
 	replica := s.Servers[1]
@@ -188,7 +189,7 @@ func TestLongManagedSettingsAreKept(t *testing.T) {
 // A rotation of the one password that applications, replicas and sentinels share survives a server that
 // misses all of it, a failover in the middle, and a restart of everything.
 func TestLongRotatePassword(t *testing.T) {
-	harness.NeedLong(t)
+	tier.Need(t, tier.CI)
 	harness.Parallel(t)
 	s := newProtectedSet(t, "", harness.Vedette, harness.Vedette, harness.Need(t, "redis-server"), harness.Vedette)
 	absent, file := s.Servers[3], filepath.Join(t.TempDir(), "password")
@@ -263,7 +264,7 @@ func TestRevokedRequirePassIsCleared(t *testing.T) {
 // If passwords come from a file, the rotation waits for the operator to update it, and both passwords stay
 // valid when that happens.
 func TestLongRotatePasswordInFile(t *testing.T) {
-	harness.NeedLong(t)
+	tier.Need(t, tier.CI)
 	harness.Parallel(t)
 	dir := t.TempDir()
 	current, next := filepath.Join(dir, "current"), filepath.Join(dir, "next")
@@ -298,7 +299,7 @@ func TestLongRotatePasswordInFile(t *testing.T) {
 
 // In a supervised cluster, one command changes every node, and one moves every master to another zone.
 func TestLongManagedCluster(t *testing.T) {
-	harness.NeedLong(t)
+	tier.Need(t, tier.CI)
 	harness.Parallel(t)
 	c := harness.StartCluster(t, 3, "")
 	s := harness.Monitor(t, c.Nodes[0].Port, harness.Plain)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/vedette-ha/vedette/integration/internal/harness"
 	"github.com/vedette-ha/vedette/integration/internal/workload"
+	"github.com/vedette-ha/vedette/internal/testsupport/tier"
 )
 
 // withoutHeartbeats is the last release that lacks fast-detection.
@@ -19,7 +20,7 @@ const withoutHeartbeats = harness.Revision0
 // If fast-detection is enabled beside an older sentinel or server, a frozen master is replaced only after
 // down-after-milliseconds. The sentinels say why, and no acknowledged write is lost.
 func TestLongMixedVersionsFallBack(t *testing.T) {
-	harness.NeedLong(t)
+	tier.Need(t, tier.CI)
 	harness.Parallel(t)
 	old, current := harness.BuildRelease(t, withoutHeartbeats), harness.Vedette
 	for _, tc := range []struct {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/vedette-ha/vedette/integration/internal/harness"
 	"github.com/vedette-ha/vedette/integration/internal/workload"
+	"github.com/vedette-ha/vedette/internal/testsupport/tier"
 )
 
 // Commits of earlier versions: the first release, the last one whose sentinels cannot supervise a Redis
@@ -21,7 +22,7 @@ const firstRelease, withoutClusters, withModules = "c5c481f", "c651a33", "4ab1ee
 // following docs/how-to/by-hand.md. Mixed-version sentinels complete failovers together. No-loss mode is
 // rejected until every process supports it.
 func TestLongUpgradeFromFirstRelease(t *testing.T) {
-	harness.NeedLong(t)
+	tier.Need(t, tier.CI)
 	harness.Parallel(t)
 	old := harness.BuildRelease(t, firstRelease)
 	began := time.Now()
@@ -80,7 +81,7 @@ func TestLongUpgradeFromFirstRelease(t *testing.T) {
 // until the last one is upgraded. Supervision then starts, and survives the rollback of one sentinel.
 // The existing replica set loses no writes.
 func TestLongUpgradeThenCluster(t *testing.T) {
-	harness.NeedLong(t)
+	tier.Need(t, tier.CI)
 	harness.Parallel(t)
 	old := harness.BuildRelease(t, withoutClusters)
 	u := &upgrade{Set: harness.StartSet(t, harness.Plain, harness.Servers(old, old, old), harness.Sentinels(old, 3))}
@@ -125,7 +126,7 @@ func TestLongUpgradeThenCluster(t *testing.T) {
 // No acknowledged write to a module's custom type is lost during a rolling upgrade and rollback of the
 // data servers.
 func TestLongUpgradeDuringModuleWrites(t *testing.T) {
-	harness.NeedLong(t)
+	tier.Need(t, tier.CI)
 	harness.Parallel(t)
 	old := harness.BuildRelease(t, withModules)
 	u := &upgrade{Set: harness.StartSet(t, harness.Plain, harness.Servers(old, old, old), harness.ServerLines("enable-module-command yes"))}
@@ -162,7 +163,7 @@ func TestLongUpgradeDuringModuleWrites(t *testing.T) {
 // AOFs and Raft stores. After the upgrade, a master that lost its data directory does not wipe its
 // replicas.
 func TestLongUpgradeToLineage(t *testing.T) {
-	harness.NeedLong(t)
+	tier.Need(t, tier.CI)
 	harness.Parallel(t)
 	old := harness.BuildRelease(t, harness.WithoutLineage)
 	u := &upgrade{Set: harness.StartServers(t, harness.Plain, harness.Servers(old, old, old))}

@@ -18,6 +18,8 @@ import (
 	"github.com/vedette-ha/vedette/integration/internal/harness"
 	"github.com/vedette-ha/vedette/internal/reference"
 	"github.com/vedette-ha/vedette/internal/testsupport/hang"
+	"github.com/vedette-ha/vedette/internal/testsupport/skip"
+	"github.com/vedette-ha/vedette/internal/testsupport/tier"
 )
 
 // maxImageSize is the size limit of the container image, in bytes. See
@@ -30,7 +32,7 @@ const maxImageSize = 60_000_000
 //
 // The test runs alone: the file's detection time is half a second, for which other tests can starve a container.
 func TestLongCompose(t *testing.T) {
-	harness.NeedLong(t)
+	tier.Need(t, tier.CI)
 	harness.Alone(t)
 	d := newDeployment(t)
 	size, err := strconv.Atoi(d.docker("image", "inspect", "-f", "{{.Size}}", d.image))
@@ -92,7 +94,7 @@ func TestLongCompose(t *testing.T) {
 // The volumes of an asynchronous replica set switch to no-loss mode, even if its master is no longer the
 // one that the command lines name.
 func TestLongComposeUpgrade(t *testing.T) {
-	harness.NeedLong(t)
+	tier.Need(t, tier.CI)
 	harness.Alone(t)
 	d := newDeployment(t)
 	install := func(name string) {
@@ -218,7 +220,7 @@ func needDocker(t *testing.T) {
 	t.Helper()
 	harness.Need(t, "docker")
 	if exec.Command("docker", "version", "-f", "{{.Server.Version}}").Run() != nil {
-		t.Skip("Docker is not running")
+		skip.Missing(t, "a running Docker engine")
 	}
 }
 
@@ -228,7 +230,7 @@ func composeProgram(t *testing.T) []string {
 		return []string{path}
 	}
 	if exec.Command("docker", "compose", "version").Run() != nil {
-		t.Skip("neither docker-compose nor docker compose is installed")
+		skip.Missing(t, "docker-compose")
 	}
 	return []string{"docker", "compose"}
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/integration/internal/harness"
+	"github.com/vedette-ha/vedette/internal/testsupport/skip"
 )
 
 // The Debian package is installed, upgraded while its server runs, removed and purged. The test uses an
@@ -30,7 +31,7 @@ func TestDebianPackage(t *testing.T) {
 		packages = append(packages, strings.TrimSpace(string(out)))
 	}
 	if os.Geteuid() != 0 {
-		t.Skip("the package builds; installing it in a sandbox needs root")
+		skip.Unsupported(t, "the package builds; installing it in a sandbox needs root")
 	}
 	round, err := filepath.Abs("testdata/package.sh")
 	if err != nil {
@@ -39,7 +40,7 @@ func TestDebianPackage(t *testing.T) {
 	args := append([]string{"--mount", "--pid", "--fork", "--kill-child", "--net", "--ipc", "--uts", "sh", round, dir}, packages...)
 	out, err := harness.Output(t, exec.Command("unshare", args...), 5*time.Minute)
 	if strings.Contains(out, "SKIPPED") {
-		t.Skip(out)
+		skip.Unsupported(t, out)
 	}
 	if err != nil {
 		t.Fatalf("%v\n%s", err, out)

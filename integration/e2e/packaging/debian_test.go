@@ -14,6 +14,7 @@ import (
 
 	"github.com/vedette-ha/vedette/integration/internal/harness"
 	"github.com/vedette-ha/vedette/internal/platform/child"
+	"github.com/vedette-ha/vedette/internal/testsupport/skip"
 )
 
 // debianFiles is where Debian's packages put their configuration.
@@ -48,7 +49,7 @@ func debianFile(t *testing.T, dir, name string, shipped, port int) string {
 	t.Helper()
 	text, err := os.ReadFile(filepath.Join(debianFiles, name))
 	if err != nil {
-		t.Skipf("Debian's %s is not here or not readable: %v", name, err)
+		skip.Missing(t, "a readable "+filepath.Join(debianFiles, name))
 	}
 	file := filepath.Join(dir, name)
 	if err := os.WriteFile(file, text, 0o600); err != nil {

@@ -10,12 +10,13 @@ import (
 	"testing"
 
 	"github.com/vedette-ha/vedette/integration/internal/harness"
+	"github.com/vedette-ha/vedette/internal/testsupport/tier"
 )
 
 // The packages of make release are reproducible, the chart selects the image, and the image equals the
 // Dockerfile's.
 func TestLongPackages(t *testing.T) {
-	harness.NeedLong(t)
+	tier.Need(t, tier.CI)
 	harness.Parallel(t)
 	dir, image := t.TempDir(), fmt.Sprintf("vedettetest%d", rand.Uint64())
 	sh := func(script string) string {

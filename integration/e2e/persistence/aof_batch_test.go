@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/vedette-ha/vedette/integration/internal/harness"
+	"github.com/vedette-ha/vedette/internal/testsupport/tier"
 )
 
 // startBatchingPair starts a master and a replica that write checksummed batches.
@@ -81,7 +82,7 @@ func TestRedisAppendsToBatches(t *testing.T) {
 }
 
 func TestLongOlderVersionAppendsToBatches(t *testing.T) {
-	harness.NeedLong(t)
+	tier.Need(t, tier.CI)
 	harness.Parallel(t)
 	checkAppendsToBatches(t, harness.BuildRelease(t, "0a774f1"))
 }

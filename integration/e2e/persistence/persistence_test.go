@@ -13,6 +13,7 @@ import (
 
 	"github.com/vedette-ha/vedette/integration/internal/harness"
 	"github.com/vedette-ha/vedette/internal/testsupport/hang"
+	"github.com/vedette-ha/vedette/internal/testsupport/skip"
 )
 
 // fillStrings writes strings of every encoding, with and without a TTL, to two databases.
@@ -97,8 +98,8 @@ func awaitBGSave(t *testing.T, p *harness.Client) {
 // checkRDB validates a file with redis-check-rdb, if that is installed.
 func checkRDB(t *testing.T, path string) {
 	t.Helper()
-	tool, err := exec.LookPath("redis-check-rdb")
-	if err != nil {
+	tool, installed := skip.OptionalProgram(t, "redis-check-rdb")
+	if !installed {
 		return
 	}
 	if out, err := exec.Command(tool, path).CombinedOutput(); err != nil || !bytes.Contains(out, []byte("RDB looks OK")) {

@@ -14,6 +14,7 @@ import (
 	"github.com/vedette-ha/vedette/integration/internal/harness"
 	"github.com/vedette-ha/vedette/integration/internal/hosts"
 	"github.com/vedette-ha/vedette/internal/admin"
+	"github.com/vedette-ha/vedette/internal/testsupport/tier"
 )
 
 // Every installed library and job framework, with only an address and a password, notices no planned failover,
@@ -23,7 +24,7 @@ import (
 //
 // It runs alone, because the libraries' default timeouts assume a host that is not overloaded.
 func TestLongProxyClients(t *testing.T) {
-	harness.NeedLong(t)
+	tier.Need(t, tier.CI)
 	harness.Alone(t)
 	f := hosts.Installed(t, "app2")
 	login, err := f.ApplicationLogin()

@@ -9,6 +9,7 @@ import (
 
 	"github.com/vedette-ha/vedette/integration/internal/harness"
 	"github.com/vedette-ha/vedette/internal/testsupport/redistest"
+	"github.com/vedette-ha/vedette/internal/testsupport/tier"
 )
 
 // withoutReceipts is the commit of a version whose data servers do not know proxy sessions.
@@ -17,7 +18,7 @@ const withoutReceipts = "e3a198b"
 // With Redis data servers, the proxy hides planned failovers. After a crash it closes only a connection
 // with a write in flight.
 func TestLongProxyWithRedisServers(t *testing.T) {
-	harness.NeedLong(t)
+	tier.Need(t, tier.CI)
 	harness.Parallel(t)
 	redis := harness.Need(t, "redis-server")
 	s := harness.StartSet(t, harness.Plain, harness.Servers(redis, redis, redis))
@@ -57,9 +58,7 @@ func TestLongProxyWithRedisServers(t *testing.T) {
 // version accepts a replication stream and files that contain receipts (replies stored for proxy
 // sessions).
 func TestProxyDuringUpgrade(t *testing.T) {
-	if !*harness.AllProxyTests {
-		t.Skip("needs -proxy.all")
-	}
+	tier.Need(t, tier.Full)
 	harness.Parallel(t)
 	old := harness.BuildRelease(t, withoutReceipts)
 	s := harness.StartSet(t, harness.Plain, harness.Servers(old, old), harness.ServerLines("enable-debug-command yes"))

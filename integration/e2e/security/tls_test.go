@@ -1,13 +1,13 @@
 package security
 
 import (
-	"os/exec"
 	"slices"
 	"strconv"
 	"testing"
 
 	"github.com/vedette-ha/vedette/integration/internal/harness"
 	"github.com/vedette-ha/vedette/internal/reference"
+	"github.com/vedette-ha/vedette/internal/testsupport/skip"
 )
 
 // Failover works with TLS on every link, including Raft. Vedette sentinels fail over a mixed replica
@@ -15,8 +15,8 @@ import (
 // ports.
 func TestFailoverOverTLS(t *testing.T) {
 	harness.Parallel(t)
-	redis, err := exec.LookPath("redis-server")
-	if err != nil {
+	redis, installed := skip.OptionalProgram(t, "redis-server")
+	if !installed {
 		failOverTLS(t, harness.Vedette, 3, harness.Vedette, harness.Vedette)
 		return
 	}

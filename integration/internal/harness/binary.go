@@ -10,6 +10,9 @@ import (
 	"strconv"
 	"syscall"
 	"testing"
+
+	"github.com/vedette-ha/vedette/internal/testsupport/checkout"
+	"github.com/vedette-ha/vedette/internal/testsupport/skip"
 )
 
 // Vedette is the path of the binary under test. [Main] sets it.
@@ -104,7 +107,7 @@ func CheckOut(t *testing.T, commit string) string {
 	t.Helper()
 	git := Need(t, "git")
 	if exec.Command(git, "-C", RepoPath("."), "cat-file", "-e", commit+"^{commit}").Run() != nil {
-		t.Skipf("commit %s not found; this test needs a full clone", commit)
+		skip.Missing(t, "commit "+commit+", from a full clone")
 	}
 	dir := t.TempDir()
 	archive := exec.Command("git", "archive", commit)
@@ -132,20 +135,8 @@ func CheckOut(t *testing.T, commit string) string {
 // Need skips the test unless the program is installed.
 func Need(t *testing.T, program string) string {
 	t.Helper()
-	path, err := exec.LookPath(program)
-	if err != nil {
-		t.Skipf("%s is not installed", program)
-	}
-	return path
+	return skip.WithoutProgram(t, program)
 }
 
 // RepoPath returns the absolute path of a file in the repository, such as docs/concepts/proxy.md.
-func RepoPath(name string) string {
-	dir, _ := os.Getwd() // go test runs in the package's directory
-	for ; dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
-		if _, err := os.Stat(filepath.Join(dir, "go.mod")); err == nil {
-			break
-		}
-	}
-	return filepath.Join(dir, name)
-}
+func RepoPath(name string) string { return checkout.Path(name) }

@@ -39,6 +39,6 @@
 //
 // Begin a test with [Parallel] or [Alone]. The host may be busy, so poll instead of sleeping, and call
 // [Set.AwaitSettled] before a step that needs a healthy deployment. [Need] skips
-// a test whose program is not installed; add that program to integration/missing.sh. Name a test that
-// takes over a minute TestLong*, and call [NeedLong]. A new package calls [Main] from its TestMain.
+// a test whose program is not installed; add its package to .ci/install. A test that takes over a minute
+// calls tier.Need. A new package calls [Main] from its TestMain.
 package harness

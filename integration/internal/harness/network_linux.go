@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/vedette-ha/vedette/integration/internal/chaos/sandbox"
+	"github.com/vedette-ha/vedette/internal/testsupport/skip"
 )
 
 // Network is a group of hosts on one bridge, each a network namespace. Host i has the address 10.77.0.i+1.
@@ -23,7 +24,7 @@ func NewNetwork(t *testing.T, hosts int) *Network {
 	t.Helper()
 	network, err := sandbox.New(hosts)
 	if err != nil {
-		t.Skip(err)
+		skip.Unsupported(t, err)
 	}
 	t.Cleanup(network.Close)
 	n := &Network{Network: network, t: t}

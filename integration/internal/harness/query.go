@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/testsupport/hang"
+	"github.com/vedette-ha/vedette/internal/testsupport/skip"
 )
 
 // Query sends one command on a new connection. It returns an error reply also as an error.
@@ -208,9 +209,9 @@ func Fetch(url string) (int, string, error) {
 // CheckMetrics lints a /metrics response with promtool.
 func CheckMetrics(t *testing.T, name, text string) {
 	t.Helper()
-	path, err := exec.LookPath("promtool")
-	if err != nil {
-		return // promtool is missing; startPrometheus reports the test as skipped
+	path, installed := skip.OptionalProgram(t, "promtool")
+	if !installed {
+		return
 	}
 	cmd := exec.Command(path, "check", "metrics")
 	// Exclude the Prometheus client library's metrics, whose names we do not control.

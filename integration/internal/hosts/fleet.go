@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/integration/internal/harness"
+	"github.com/vedette-ha/vedette/internal/testsupport/skip"
+	"github.com/vedette-ha/vedette/internal/testsupport/tier"
 	"github.com/vedette-ha/vedette/internal/text/shellquote"
 )
 
@@ -32,7 +34,7 @@ type Fleet struct {
 	hosts map[string]*host
 }
 
-// New returns a fleet without hosts. It skips the test without -long, or if this machine cannot run hosts.
+// New returns a fleet without hosts. It skips the test below the tier ci, or if this machine cannot run hosts.
 func New(t *testing.T) *Fleet {
 	t.Helper()
 	Need(t)
@@ -58,15 +60,15 @@ func New(t *testing.T) *Fleet {
 // Need skips the test as [New] does.
 func Need(t *testing.T) {
 	t.Helper()
-	harness.NeedLong(t)
+	tier.Need(t, tier.CI)
 	if os.Geteuid() != 0 {
-		t.Skip("booting hosts needs root")
+		skip.Unsupported(t, "booting hosts needs root")
 	}
 	for _, program := range []string{"docker", "debootstrap", "ssh", "ip", "nsenter", "dpkg-deb"} {
 		harness.Need(t, program)
 	}
 	if _, err := run("docker", "version"); err != nil {
-		t.Skip("booting hosts needs a running Docker engine: ", err)
+		skip.Missing(t, "a running Docker engine")
 	}
 }
 

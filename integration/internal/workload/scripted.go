@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/vedette-ha/vedette/integration/internal/harness"
+	"github.com/vedette-ha/vedette/internal/testsupport/skip"
 )
 
 // clientPrograms is the directory of the scripted clients.
@@ -106,7 +107,7 @@ func (c ScriptedClient) Argv(t *testing.T) []string {
 	probe := exec.Command(c.probe[0], c.probe[1:]...)
 	probe.Env = append(os.Environ(), c.Env...)
 	if probe.Run() != nil {
-		t.Run(c.Name, func(t *testing.T) { t.Skipf("%s is not installed", c.pkg) })
+		t.Run(c.Name, func(t *testing.T) { skip.Missing(t, c.pkg) })
 		return nil
 	}
 	if filepath.Ext(c.Run[0]) != ".c" {

@@ -11,6 +11,8 @@ import (
 	"testing"
 
 	"github.com/rs/zerolog"
+
+	"github.com/vedette-ha/vedette/internal/testsupport/skip"
 )
 
 func write(t *testing.T, path, text string) {
@@ -87,7 +89,7 @@ func TestReadOnlyMount(t *testing.T) {
 	if errors.As(err, &ended) && ended.ExitCode() == 1 && bytes.Contains(out, []byte("FAIL")) {
 		t.Errorf("%s", out)
 	} else if err != nil {
-		t.Skipf("cannot create a bind mount: %v", err)
+		skip.Unsupported(t, "cannot create a bind mount: ", err)
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/gomodule/redigo/redis"
 
 	"github.com/vedette-ha/vedette/internal/encoding/rdb"
+	"github.com/vedette-ha/vedette/internal/testsupport/skip"
 )
 
 // readAll reads a snapshot and returns its keys as "db/name" with a canonical text
@@ -201,8 +202,8 @@ func rewrite(t *testing.T, snapshot []byte, path string, o rdb.Options) {
 
 func checkRDB(t *testing.T, path string) {
 	t.Helper()
-	tool, err := exec.LookPath("redis-check-rdb")
-	if err != nil {
+	tool, installed := skip.OptionalProgram(t, "redis-check-rdb")
+	if !installed {
 		return
 	}
 	if out, err := exec.Command(tool, path).CombinedOutput(); err != nil {

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/vedette-ha/vedette/internal/info"
+	"github.com/vedette-ha/vedette/internal/testsupport/skip"
 )
 
 func TestOwnAcceptQueueOverflows(t *testing.T) {
@@ -21,7 +22,7 @@ func TestOwnAcceptQueueOverflows(t *testing.T) {
 	}
 	defer unix.Close(fd)
 	if _, err := unix.GetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_MEMINFO); err != nil {
-		t.Skip("this kernel lacks SO_MEMINFO")
+		skip.Unsupported(t, "this kernel lacks SO_MEMINFO")
 	}
 	addr, _ := unix.Getsockname(fd)
 	root := os.DirFS("/")

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/vedette-ha/vedette/internal/testsupport/skip"
 )
 
 // bundles/application.tar keeps its meaning when a host named "application" comes or goes.
@@ -63,9 +65,7 @@ func TestKeyStores(t *testing.T) {
 		},
 	} {
 		t.Run(program, func(t *testing.T) {
-			if _, err := exec.LookPath(program); err != nil {
-				t.Skipf("%s is not installed", program)
-			}
+			skip.WithoutProgram(t, program)
 			for store, want := range stores {
 				out, err := exec.Command(program, append(strings.Fields(want.args), file(store))...).CombinedOutput()
 				out = bytes.ReplaceAll(out, []byte("\r"), nil)

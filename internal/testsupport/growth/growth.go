@@ -10,6 +10,8 @@ import (
 	"runtime/debug"
 	"testing"
 	"time"
+
+	"github.com/vedette-ha/vedette/internal/testsupport/skip"
 )
 
 const (
@@ -33,7 +35,7 @@ const (
 func Linear(t *testing.T, n int, prepare func(n int) (work func())) {
 	t.Helper()
 	if raceEnabled {
-		t.Skip("the race detector distorts timings")
+		skip.Unsupported(t, "the race detector distorts timings")
 	}
 	if !isLinear(t, n, prepare) {
 		t.Error("cost grows faster than linearly")

@@ -4,6 +4,8 @@ import (
 	"runtime"
 	"testing"
 	"time"
+
+	"github.com/vedette-ha/vedette/internal/testsupport/skip"
 )
 
 // isLinear distinguishes quadratic from linear work, even if the work is very fast.
@@ -30,7 +32,7 @@ func TestProcessTimeCountsWork(t *testing.T) {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	if runtime.GOOS != "linux" {
-		t.Skip("thread CPU time is measured only on Linux")
+		skip.Unsupported(t, "thread CPU time is measured only on Linux")
 	}
 	const work = 100 * time.Millisecond
 	before := ProcessTime()

@@ -1,17 +1,15 @@
 package modelcheck
 
 import (
-	"flag"
 	"testing"
+
+	"github.com/vedette-ha/vedette/internal/testsupport/tier"
 )
 
-var large = flag.Bool("large", false, "also check the models at their large sizes, which takes minutes and gigabytes")
-
-// NeedLarge skips the test unless the flag -large is set.
+// NeedLarge skips the test below the full tier. A model at its large size takes minutes and gigabytes.
 func NeedLarge(t *testing.T) {
-	if !*large {
-		t.Skip("needs -args -large")
-	}
+	t.Helper()
+	tier.Need(t, tier.Full)
 }
 
 // Verify fails the test with a counterexample if the model violates a property.

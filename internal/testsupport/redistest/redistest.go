@@ -2,13 +2,13 @@
 package redistest
 
 import (
-	"os/exec"
 	"slices"
 	"strconv"
 	"testing"
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/platform/child"
+	"github.com/vedette-ha/vedette/internal/testsupport/skip"
 )
 
 // FreePort returns an unused port on 127.0.0.1. Until the test ends, it is not assigned to another test
@@ -27,11 +27,7 @@ func FreePort(t testing.TB) int {
 // Program returns the path of redis-server, or skips the test if it is not installed.
 func Program(t testing.TB) string {
 	t.Helper()
-	path, err := exec.LookPath("redis-server")
-	if err != nil {
-		t.Skip("redis-server is not installed")
-	}
-	return path
+	return skip.WithoutProgram(t, "redis-server")
 }
 
 // Start runs redis-server on a free port of 127.0.0.1, without persistence, and returns its address.

@@ -2,7 +2,6 @@
 package s3test
 
 import (
-	"flag"
 	"net"
 	"os"
 	"os/exec"
@@ -13,8 +12,10 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/platform/child"
+	"github.com/vedette-ha/vedette/internal/testsupport/checkout"
 	"github.com/vedette-ha/vedette/internal/testsupport/hang"
 	"github.com/vedette-ha/vedette/internal/testsupport/redistest"
+	"github.com/vedette-ha/vedette/internal/testsupport/skip"
 )
 
 // The bucket that [Start] creates, and the only credentials that the server accepts.
@@ -77,27 +78,14 @@ func Start(t testing.TB) *Server {
 	return s
 }
 
-// program looks for bin/versitygw in the working directory and its parents, up to the module's root.
+// program returns the path of the server, which make bin/versitygw builds.
 func program(t testing.TB) string {
 	t.Helper()
-	dir, err := os.Getwd()
+	path, err := exec.LookPath(checkout.Path("bin/versitygw"))
 	if err != nil {
-		t.Fatal(err)
+		skip.Missing(t, "bin/versitygw")
 	}
-	for ; dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
-		if path, err := exec.LookPath(filepath.Join(dir, "bin", "versitygw")); err == nil {
-			return path
-		}
-		if _, err := os.Stat(filepath.Join(dir, "go.mod")); err == nil {
-			break
-		}
-	}
-	const missing = "versitygw has not been built: run make bin/versitygw"
-	if long := flag.Lookup("long"); long != nil && long.Value.String() == "true" {
-		t.Fatal(missing)
-	}
-	t.Skip(missing)
-	return ""
+	return path
 }
 
 // Stop kills the server and waits for it to exit. The objects remain.

@@ -76,9 +76,7 @@ func TestInclude(t *testing.T) {
 
 // A glob in an unreadable directory is an error, because the directory may contain configuration files.
 func TestGlobInUnreadableDirectory(t *testing.T) {
-	if os.Geteuid() == 0 {
-		t.Skip("root may read everything")
-	}
+	enforceFileModes(t)
 	dir := filepath.Join(t.TempDir(), "closed")
 	if err := os.Mkdir(dir, 0); err != nil {
 		t.Fatal(err)

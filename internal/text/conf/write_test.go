@@ -52,9 +52,7 @@ func TestOverwriteFile(t *testing.T) {
 
 // A writable file in a read-only directory is overwritten in place.
 func TestWriteAtomicInPlaceWhereOnlyTheFileIsWritable(t *testing.T) {
-	if os.Getuid() == 0 {
-		t.Skip("the superuser may write anywhere")
-	}
+	enforceFileModes(t)
 	dir := t.TempDir()
 	path := filepath.Join(dir, "a.conf")
 	if err := os.WriteFile(path, []byte("old\n"), 0o600); err != nil {

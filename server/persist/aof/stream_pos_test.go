@@ -3,6 +3,8 @@ package aof
 import (
 	"strings"
 	"testing"
+
+	"github.com/vedette-ha/vedette/internal/testsupport/skip"
 )
 
 // An AOF's replication position is valid only if no command follows it and, unless it was written at a
@@ -11,7 +13,7 @@ func TestStreamPos(t *testing.T) {
 	one, two := strings.Repeat("1", ReplIDLength), strings.Repeat("2", ReplIDLength)
 	boot := bootID()
 	if boot == "" {
-		t.Skip("this system has no boot ID")
+		skip.Unsupported(t, "this system has no boot ID")
 	}
 	for _, tt := range []struct {
 		file string // comma-separated annotations; "*" stands for a command

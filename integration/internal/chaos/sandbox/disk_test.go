@@ -8,12 +8,14 @@ import (
 	"path/filepath"
 	"syscall"
 	"testing"
+
+	"github.com/vedette-ha/vedette/internal/testsupport/skip"
 )
 
 func TestDiskLosesUnsyncedDataAndFills(t *testing.T) {
 	d, err := NewDisk(filepath.Join(t.TempDir(), "disk"))
 	if err != nil {
-		t.Skip(err)
+		skip.Unsupported(t, err)
 	}
 	defer func() {
 		if err := d.Close(false); err != nil {

@@ -8,12 +8,14 @@ import (
 	"net"
 	"testing"
 	"time"
+
+	"github.com/vedette-ha/vedette/internal/testsupport/skip"
 )
 
 func newNetwork(t *testing.T, hosts int) *Network {
 	n, err := New(hosts)
 	if err != nil {
-		t.Skip(err)
+		skip.Unsupported(t, err)
 	}
 	t.Cleanup(n.Close)
 	return n
@@ -46,7 +48,7 @@ func TestDrop(t *testing.T) {
 	must(t, dial(n.Hosts[1], time.Minute))
 	heal, err := n.Drop([]Link{{1, 0}})
 	if err != nil {
-		t.Skip("the kernel cannot filter on a bridge: ", err)
+		skip.Unsupported(t, "the kernel cannot filter on a bridge: ", err)
 	}
 	if dial(n.Hosts[1], 100*time.Millisecond) == nil {
 		t.Error("connected across the partition")
@@ -59,7 +61,7 @@ func TestDrop(t *testing.T) {
 func TestFsyncDelay(t *testing.T) {
 	h := newNetwork(t, 0).Hub
 	if err := h.FsyncError(); err != nil {
-		t.Skip(err)
+		skip.Unsupported(t, err)
 	}
 	const delay = 200 * time.Millisecond
 	h.AddFsyncDelay(delay)
@@ -96,7 +98,7 @@ func TestForget(t *testing.T) {
 	}
 	old, other := connect(1), connect(2)
 	if _, err := n.Forget([]Link{{1, 0}}); err != nil {
-		t.Skip("the kernel cannot filter on a bridge: ", err)
+		skip.Unsupported(t, "the kernel cannot filter on a bridge: ", err)
 	}
 	got := [3]int{old(100 * time.Millisecond), connect(1)(time.Minute), other(time.Minute)}
 	if want := [3]int{0, 2, 2}; got != want {
@@ -107,7 +109,7 @@ func TestForget(t *testing.T) {
 func TestHangFsyncs(t *testing.T) {
 	h := newNetwork(t, 0).Hub
 	if err := h.FsyncError(); err != nil {
-		t.Skip(err)
+		skip.Unsupported(t, err)
 	}
 	const hang = 200 * time.Millisecond
 	began := time.Now()
