@@ -15,64 +15,76 @@ import (
 	"testing/fstest"
 )
 
-// maxMethods limits a type, which could otherwise grow without bound across many short files.
-const maxMethods = 100
+// Limits on the fields of a struct outside tests. An embedded type is one field.
+const (
+	maxFields = 60
+	// maxMirrorFields applies to mirrorTypes.
+	maxMirrorFields = 250
+)
 
-// typeSize counts what a type declares outside tests, on all platforms. An embedded type is one field.
-type typeSize struct{ methods, fields int }
+// mirrorTypes returns the types (directory.Type) that have a field for each directive or INFO field, and
+// so grow with the product.
+func mirrorTypes() []string { return []string{"server/config.Config", "internal/info.Server"} }
 
-// outsizedTypes returns the recorded sizes of the types (directory.Type) that exceed maxMethods. They may
+// outsizedTypes returns the recorded field counts of the types that already have too many jobs. They may
 // only shrink, and no entry may be added.
-func outsizedTypes() map[string]typeSize {
-	return map[string]typeSize{
-		"failover.Machine":                     {206, 36},
-		"failover/internal/monitor.ReplicaSet": {118, 19},
-		"failover/internal/sequence.Sequence":  {135, 14},
-		"internal/diagnosis.checker":           {149, 3},
-		"proxy/internal/session.Session":       {134, 24},
-		"replication.Node":                     {210, 20},
-		"sentinel.Sentinel":                    {106, 44},
-		"sentinel.loop":                        {107, 27},
-		"server.Server":                        {283, 101},
-		"server.session":                       {179, 76},
-		"server/appendonly.File":               {107, 29},
-		"server/cluster.State":                 {246, 22},
-		"server/command.Ctx":                   {381, 29},
-		"server/indexes.Set":                   {106, 18},
-		"server/node.Node":                     {181, 25},
+func outsizedTypes() map[string]int {
+	return map[string]int{
+		"failover.Machine":                     36,
+		"failover/internal/monitor.ReplicaSet": 19,
+		"failover/internal/sequence.Sequence":  14,
+		"internal/diagnosis.checker":           3,
+		"proxy/internal/session.Session":       24,
+		"replication.Node":                     20,
+		"sentinel.Sentinel":                    44,
+		"sentinel.loop":                        27,
+		"server.Server":                        101,
+		"server.session":                       76,
+		"server/appendonly.File":               29,
+		"server/cluster.State":                 22,
+		"server/command.Ctx":                   29,
+		"server/indexes.Set":                   18,
+		"server/node.Node":                     25,
 	}
 }
 
 func TestTypeSizes(t *testing.T) {
-	sizes, recorded := measureTypes(t, os.DirFS("."), allFiles(t)), outsizedTypes()
-	names := maps.Clone(sizes)
-	maps.Copy(names, recorded)
-	for _, name := range slices.Sorted(maps.Keys(names)) {
-		if remedy := sizes[name].remedy(recorded[name]); remedy != "" {
-			t.Errorf("%s has %d methods and %d fields: %s", name, sizes[name].methods, sizes[name].fields, remedy)
+	fields := countFields(t, os.DirFS("."), allFiles(t))
+	recorded := outsizedTypes()
+	for _, name := range slices.Sorted(maps.Keys(fields)) {
+		if remedy := fieldRemedy(name, fields[name], recorded); remedy != "" {
+			t.Errorf("%s has %d fields: %s", name, fields[name], remedy)
+		}
+	}
+	for _, name := range slices.AppendSeq(mirrorTypes(), maps.Keys(recorded)) {
+		if _, exists := fields[name]; !exists {
+			t.Errorf("%s is gone: rename or remove its entry", name)
 		}
 	}
 }
 
-// remedy returns what to do about a type of this size, or "". recorded is zero for an unlisted type.
-func (s typeSize) remedy(recorded typeSize) string {
-	listed := recorded != typeSize{}
-	switch {
-	case s == recorded, s.methods <= maxMethods && !listed:
-		return ""
-	case s.methods <= maxMethods:
-		return "take it out of outsizedTypes"
-	case !listed:
-		return fmt.Sprintf("split it; the limit is %d methods", maxMethods)
-	case s.methods > recorded.methods || s.fields > recorded.fields:
-		return fmt.Sprintf("split it; the limits are %d and %d", recorded.methods, recorded.fields)
+// fieldRemedy returns what to do about a type with this many fields, or "".
+func fieldRemedy(name string, fields int, recorded map[string]int) string {
+	limit := maxFields
+	if slices.Contains(mirrorTypes(), name) {
+		limit = maxMirrorFields
 	}
-	return "record the smaller size in outsizedTypes"
+	if count, listed := recorded[name]; listed {
+		if fields < count {
+			return "record the smaller count in outsizedTypes"
+		}
+		limit = count
+	}
+	if fields > limit {
+		return fmt.Sprintf("give the new state its own type; the limit is %d", limit)
+	}
+	return ""
 }
 
-func measureTypes(t *testing.T, tree fs.FS, files []string) map[string]typeSize {
+// countFields returns the number of fields of each struct type, on the platform where it has the most.
+func countFields(t *testing.T, tree fs.FS, files []string) map[string]int {
 	t.Helper()
-	sizes, seen := map[string]typeSize{}, map[string]bool{}
+	fields := map[string]int{}
 	for _, name := range files {
 		if path.Ext(name) != ".go" || strings.HasSuffix(name, "_test.go") {
 			continue
@@ -85,56 +97,54 @@ func measureTypes(t *testing.T, tree fs.FS, files []string) map[string]typeSize 
 		if err != nil {
 			t.Fatal(err)
 		}
-		prefix := path.Dir(name) + "."
 		ast.Inspect(file, func(n ast.Node) bool {
 			switch n := n.(type) {
 			case *ast.FuncDecl:
-				if method := prefix + funcName(n); n.Recv != nil && !seen[method] {
-					seen[method] = true
-					key := strings.TrimSuffix(method, "."+n.Name.Name)
-					sizes[key] = typeSize{sizes[key].methods + 1, sizes[key].fields}
-				}
 				return false
 			case *ast.TypeSpec:
 				if s, ok := n.Type.(*ast.StructType); ok {
-					key := prefix + n.Name.Name
-					sizes[key] = typeSize{sizes[key].methods, max(sizes[key].fields, s.Fields.NumFields())}
+					key := path.Dir(name) + "." + n.Name.Name
+					fields[key] = max(fields[key], s.Fields.NumFields())
 				}
 			}
 			return true
 		})
 	}
-	return sizes
+	return fields
 }
 
-func TestTypesAreMeasuredAcrossFiles(t *testing.T) {
+func TestFieldsAreCounted(t *testing.T) {
 	tree := fstest.MapFS{
-		"p/a.go":       {Data: []byte("package p; type T[K any] struct{ a, b int; U }; func (T[K]) A() {}; func F() {}")},
-		"p/b_linux.go": {Data: []byte("package p; func (*T[K]) B() {}")},
-		"p/b_other.go": {Data: []byte("package p; func (*T[K]) B() {}")},
-		"p/a_test.go":  {Data: []byte("package p; func (*T[K]) C() {}")},
+		"p/a.go":       {Data: []byte("package p; type T[K any] struct{ a, b int; U }; func (T[K]) A() {}")},
+		"p/b_linux.go": {Data: []byte("package p; type U struct{ a, b int }")},
+		"p/b_other.go": {Data: []byte("package p; type U struct{}")},
+		"p/a_test.go":  {Data: []byte("package p; type V struct{ a int }")},
 	}
-	got := measureTypes(t, tree, slices.Sorted(maps.Keys(tree)))
-	if want := (map[string]typeSize{"p.T": {2, 3}}); !maps.Equal(got, want) {
+	got := countFields(t, tree, slices.Sorted(maps.Keys(tree)))
+	want := map[string]int{"p.T": 3, "p.U": 2}
+	if !maps.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}
 }
 
-func TestOutsizedTypesMayOnlyShrink(t *testing.T) {
+func TestEveryTypeHasAFieldLimit(t *testing.T) {
+	recorded := map[string]int{"p.Small": 9, "p.Large": 101}
 	for _, c := range []struct {
-		size, recorded typeSize
+		name, typeName string
+		fields         int
 		want           string // the remedy's first word
 	}{
-		{typeSize{100, 9}, typeSize{}, ""},
-		{typeSize{101, 9}, typeSize{}, "split"},
-		{typeSize{120, 9}, typeSize{120, 9}, ""},
-		{typeSize{121, 8}, typeSize{120, 9}, "split"},
-		{typeSize{110, 10}, typeSize{120, 9}, "split"},
-		{typeSize{119, 9}, typeSize{120, 9}, "record"},
-		{typeSize{100, 9}, typeSize{120, 9}, "take"},
+		{"unlisted, at the limit", "p.New", 60, ""},
+		{"unlisted, over the limit", "p.New", 61, "give"},
+		{"mirror, at its limit", "server/config.Config", 250, ""},
+		{"mirror, over its limit", "server/config.Config", 251, "give"},
+		{"recorded and unchanged", "p.Large", 101, ""},
+		{"recorded and grown", "p.Large", 102, "give"},
+		{"recorded below the general limit, and grown", "p.Small", 10, "give"},
+		{"recorded and shrunk", "p.Large", 100, "record"},
 	} {
-		if got, _, _ := strings.Cut(c.size.remedy(c.recorded), " "); got != c.want {
-			t.Errorf("%v, recorded as %v: got %q, want %q", c.size, c.recorded, got, c.want)
+		if got, _, _ := strings.Cut(fieldRemedy(c.typeName, c.fields, recorded), " "); got != c.want {
+			t.Errorf("%s: got %q, want %q", c.name, got, c.want)
 		}
 	}
 }
