@@ -21,7 +21,7 @@ const (
 )
 
 // baselines lists the files with the API of each release, oldest first.
-const baselines = "api/e3a198b.zip,api/f198edf.zip,api/0a774f1.zip"
+const baselines = "api/e3a198b.zip,api/f198edf.zip,api/0a774f1.zip,api/8997e38.zip"
 
 func main() {
 	files := flag.String("baseline", baselines, "comma-separated `files` with the released APIs, oldest first")
