@@ -5,32 +5,23 @@ GO      ?= go
 LDFLAGS  = -s -w
 
 # Binaries and tests are linked without debug information, so skip generating DWARF. That saves an
-# eighth of the compile time. GOFLAGS is exported so that builds run by tests inherit it.
+# eighth of the compile time. With -trimpath, other clones and earlier releases share the build cache.
+# GOFLAGS is exported so that builds run by tests inherit it.
 export GOFLAGS := $(shell $(GO) env GOFLAGS) -trimpath -gcflags=all=-dwarf=false
 
 # All tests and the binary under test use the same flags, to share the build cache. PGO is off
 # because it would recompile every package. cgo is off, as in the release binary.
 ONE_BUILD = CGO_ENABLED=0 $(GO) test -pgo=off -vet=off -count=1
 
-# The end-to-end packages share six slots for their tests (harness.Parallel); -p 6 keeps them all busy.
-E2E = -p 6 ./integration/e2e/...
+# It runs the tiers of tests, and records their results. integration/internal/runner/stages.go lists the stages.
+RESULTS ?= bin/test-results
+RUNNER = GO='$(GO)' MAKE='$(RUNNER_MAKE)' CGO_ENABLED=0 $(GO) run -pgo=off ./integration/internal/runner \
+  -results '$(RESULTS)' -subject '$(value SUBJECT)' -binary '$(BINARY)'
+# Another name for MAKE, whose mention would make `make -n` run the tests.
+RUNNER_MAKE := $(MAKE)
+RESUME = $(if $(AGAIN),,-resume -since '$(SINCE)') $(if $(STRICT),-strict)
 
-# The race detector needs a separate build. It skips the integration tests, which it slows down
-# tenfold, and the models and three slow packages, whose code and tests start no goroutines. -cpu 1 avoids a race
-# detector crash when two timers in a testing/synctest bubble fire concurrently
-# (https://go.dev/issue/78156).
-RACE_PACKAGES = $(GO) list ./... | grep -vE '/integration|/model(/|$$)|/(server/cluster|internal/lua|keyspace/json)$$'
-RACE = $(GO) test -pgo=off -vet=off -timeout 15m -race -cpu 1
-# make test-long applies it only to packages whose imports suggest concurrency, and to the collections whose tests
-# read snapshots concurrently. It also omits these slow packages. make nightly applies it to all.
-NIGHTLY_RACE = /(server/(search|search/vector|indexes|wasm|keyspace)|proxy/internal/session|cli(/.*)?|vedettetest|sentinel/quorum|backup/internal/restore)$$
-CONCURRENT = $(GO) list -f '{{.ImportPath}} {{.Imports}} {{.TestImports}} {{.XTestImports}}' $$($(RACE_PACKAGES)) \
-  | grep -E '[[ ](context|net|sync|sync/atomic|testing/synctest)[] ]|/(servertest|vedettetest)[] ]|^[^ ]*/keyspace/(dict|hash|list|zset) ' | cut -d' ' -f1
-
-# What the programs in scripts/ share with this file. They split each value into words.
-SCRIPT_ENV = GO='$(GO)' MAKE='$(MAKE)' ONE_BUILD='$(ONE_BUILD)' RACE='$(RACE)' E2E='$(E2E)'
-
-.PHONY: build demo test test-packages test-sample test-integration test-e2e test-sim test-long test-hosts hosts test-kubernetes test-crash test-again test-paused chaos nightly check api vulncheck contents bench figures bench-sentinel animation profile fuzz image install deb release clean help
+.PHONY: build demo test test-packages test-sample test-integration test-e2e test-sim test-long test-all test-report test-hosts hosts test-kubernetes test-crash test-again test-paused chaos nightly check lint-workflows api vulncheck contents bench figures bench-sentinel animation profile fuzz image install deb release clean help
 
 build: ## build ./vedette, a static binary
 	GO=$(GO) deploy/build.sh vedette
@@ -38,43 +29,39 @@ build: ## build ./vedette, a static binary
 demo: build ## kill, freeze and move the master of the reference deployment while clients write
 	./vedette demo
 
-PROGRESS = CGO_ENABLED=0 $(GO) run -pgo=off ./integration/internal/progress env $(ONE_BUILD) -json -timeout 15m
-
-# The sample compares replies with Redis, follows the tutorial, and injects faults into processes and the simulator.
-SAMPLE = -run '^Test(DifferentialScripts|SentinelProtocol|DevPage|Demo|Seeds|NoLossSeeds|ProxySeeds|DocumentedInvariantsAreChecked)$$' \
-  ./integration/e2e/compat ./integration/e2e/operations ./integration/sim
-
 test: ## run each package's tests and a sample of the integration tests (minutes); lists missing dependencies
-	@./integration/missing.sh
 	@echo 'Compiling and testing; the first run takes a minute to show results.'
-	@$(MAKE) --no-print-directory -k test-packages test-sample
+	@$(RUNNER)
 
-# The slowest package starts first.
 test-packages:
-	@$(PROGRESS) -p 3 ./server $$($(GO) list ./... | grep -vE '/integration/(e2e/|sim$$)')
+	@$(RUNNER) -stages packages
 
 test-sample:
-	@$(PROGRESS) -p 3 $(SAMPLE)
+	@$(RUNNER) -stages sample
 
-# The end-to-end tests mostly wait for child processes, so the simulator runs alongside them.
-test-integration: ## run all end-to-end and simulator tests, except TestLong*
-	CGO_ENABLED=0 $(GO) build -pgo=off -o bin/test/vedette .
-	@$(MAKE) --no-print-directory -k -j 2 test-e2e test-sim
+test-integration: ## run the end-to-end and simulator tests that take less than a minute each
+	@$(RUNNER) -stages simulator,e2e
 
 test-e2e:
-	@$(PROGRESS) $(E2E) -args -binary $(CURDIR)/bin/test/vedette
+	@$(RUNNER) -stages e2e
 
 test-sim:
-	$(ONE_BUILD) -timeout 30m ./integration/sim
+	@$(RUNNER) -stages simulator
 
-test-long: build ## run the slow tests: test-integration, race detector, more seeds, crashes, upgrades, fault injection, a sample of chaos
-	@$(SCRIPT_ENV) scripts/test-long.sh $$($(CONCURRENT) | grep -vE '$(NIGHTLY_RACE)')
+test-long: ## run every feature's main path and a slice of the full tier, as CI does, as root; resumes: SUBJECT= AGAIN=1
+	@$(RUNNER) -tier ci $(if $(SUBJECT),,-slice) $(RESUME)
+
+test-all: ## run every test (hours), as root; resumes: SUBJECT=regexp SINCE=commit AGAIN=1
+	@$(RUNNER) -tier full $(RESUME)
+
+test-report: ## show which test last passed on which commit: SUBJECT=regexp lists each test
+	@$(RUNNER) -tier full -report
 
 # Two fleets at a time: more starve each other on a small machine.
 HOSTS_TEST = VEDETTE_TEST_TIER=$(if $(ALL),full,ci) $(ONE_BUILD) -v -parallel 2 ./integration/e2e/hosts
 HOSTS_ARGS = -args -binary '$(abspath $(or $(BINARY),vedette))' -old '$(abspath $(OLD))'
 test-hosts: $(if $(BINARY),,build) ## test the package and the manual's procedures on hosts with systemd, as root: RUN= ALL=1 BINARY= OLD=
-	$(HOSTS_TEST) -timeout $(if $(ALL),2h,30m) -run '$(RUN)' $(HOSTS_ARGS)
+	$(HOSTS_TEST) -timeout $(if $(ALL),4h,30m) -run '$(RUN)' $(HOSTS_ARGS)
 
 hosts: $(if $(BINARY),,build) ## boot such hosts for use by hand, until Ctrl-C: a deployment, or empty HOSTS='10.0.0.1 db2'
 	$(HOSTS_TEST) -timeout 0 -run TestByHand $(HOSTS_ARGS) -hold $(HOSTS)
@@ -127,16 +114,21 @@ chaos: $(if $(BINARY),,build) ## inject faults into real processes, as root: FAU
 
 SEEDS ?= 10000
 FROM  ?= 1
-nightly: bin/versitygw ## simulate SEEDS=10000 fault schedules, then run make chaos in all modes
-	@$(SCRIPT_ENV) SEEDS=$(SEEDS) FROM=$(FROM) scripts/nightly.sh $$($(RACE_PACKAGES))
+nightly: test-all ## run make test-all, then the random tests at length: SEEDS=10000 fault schedules, and make chaos in all modes
+	@GO='$(GO)' MAKE='$(RUNNER_MAKE)' ONE_BUILD='$(ONE_BUILD)' SEEDS=$(SEEDS) FROM=$(FROM) scripts/nightly.sh
 
 # Disable cgo so that these checks share the tests' build cache.
 check: export CGO_ENABLED = 0
-check: ## formatting, vet, staticcheck, and apidiff against the released Go API
+check: ## formatting, style of changed lines, vet, staticcheck, and apidiff against the released Go API
 	@test -z "$$(gofmt -l .)" || { echo 'gofmt would change:'; gofmt -l .; exit 1; }
+	$(GO) run -pgo=off ./integration/internal/stylecheck
 	$(GO) vet -pgo=off ./...
 	$(GO) tool staticcheck ./...
 	$(GO) run ./integration/internal/apicheck
+
+ACTIONLINT = github.com/rhysd/actionlint/cmd/actionlint@v1.7.12
+lint-workflows: ## check the GitHub Actions workflows with actionlint
+	CGO_ENABLED=0 $(GO) run $(ACTIONLINT)
 
 api: export CGO_ENABLED = 0
 api: ## accept additions to the public Go API: rewrites api/added.txt

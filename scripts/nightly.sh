@@ -1,7 +1,8 @@
 #!/bin/sh
-# make nightly. It stops at the first failure.
-# Arguments: the packages for the race detector. Environment: SEEDS, FROM, and SCRIPT_ENV in the Makefile.
+# The part of make nightly that follows make test-all: the random tests, with many more cases. It stops at the
+# first failure. The Makefile sets GO, MAKE, ONE_BUILD, SEEDS and FROM.
 set -eux
+E2E='-p 6 ./integration/e2e/...'
 
 # build_release COMMIT NAME builds an earlier release as bin/NAME.
 build_release() {
@@ -19,23 +20,16 @@ $GO test -c -o bin/sim.test ./integration/sim
 		-test.timeout 24h -operate-seeds $SEEDS -proxy-seeds $SEEDS -comeback-seeds $SEEDS -seeds $SEEDS \
 		-noloss-seeds $SEEDS -member-seeds $SEEDS -shard-seeds $SEEDS -pod-seeds $SEEDS -from $FROM -report 1m
 )
-$GO test -tags failpoints -run Failpoints ./server
-env $RACE "$@"
-VEDETTE_TEST_IO_THREADS=3 env $ONE_BUILD -timeout 30m -skip CostGrows $E2E
-VEDETTE_TEST_IO_THREADS=random env $ONE_BUILD -timeout 1h -skip CostGrows $E2E ./server
-env $ONE_BUILD -timeout 1h -run '^Test(Random|KilledAtAnyInstant)' $E2E -args -long -random.commands 100000 -crashes 50
-env $ONE_BUILD -timeout 4h -run TestLongMovesAreKilled ./integration/e2e/cluster -args -long -kills 200
-env $ONE_BUILD -timeout 1h -run 'TestRandomBackups|TestLong(Backup|Restore)' $E2E -args -long -backup.rounds 20 -random.seed 0
-env $ONE_BUILD -timeout 1h -run TestRandomHistories ./backup/internal/job -args -backup.histories 2000
-$MAKE --no-print-directory test-hosts ALL=1
-env $ONE_BUILD -timeout 1h -run TestLongProxyClients ./integration/e2e/proxy -args -long -client-rounds 5
-env $ONE_BUILD -timeout 1h -run 'TestLongRestartSupervised|TestLongShardsBehind' $E2E -args -long -all-procedures
-env $ONE_BUILD -timeout 1h ./integration/e2e/migrate -args -long -all-procedures
-env $ONE_BUILD -timeout 30m -run TestGrayFailures ./integration/e2e/monitoring -args -gray
+$MAKE --no-print-directory bin/versitygw
+full="env VEDETTE_TEST_TIER=full $ONE_BUILD"
+$full -timeout 1h -run '^Test(Random|ProxyRandom|KilledAtAnyInstant)' $E2E -args -random.commands 100000 -crashes 50
+$full -timeout 4h -run TestLongMovesAreKilled ./integration/e2e/cluster -args -kills 200
+$full -timeout 1h -run 'TestRandomBackups|TestLong(Backup|Restore)' $E2E -args -backup.rounds 20 -random.seed 0
+$full -timeout 1h -run TestRandomHistories ./backup/internal/job -args -backup.histories 2000
+$full -timeout 1h -run TestLongProxyClients ./integration/e2e/proxy -args -client-rounds 5
+$full -timeout 1h -run TestLongFaultInEachPhase ./integration/e2e/migrate -args -random.seed 0
 $GO test -timeout 24h ./proxy/internal/session -run RandomPrograms -args -programs $SEEDS
-env $ONE_BUILD -timeout 1h -run '^TestProxy' $E2E -args -proxy.all -random.commands 100000
 $GO test -timeout 24h ./server/cluster -run WorldUnderFaults -args -seeds $SEEDS -from $FROM
-$GO test -p 1 -timeout 1h -run LargeModel ./failover/internal/model/... ./proxy/internal/model -args -large
 $GO test -timeout 24h ./sentinel/internal/membership -run Model -args -more-faults 1
 
 build_release e3a198b vedette-old

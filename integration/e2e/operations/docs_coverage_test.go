@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/vedette-ha/vedette/integration/internal/harness"
+	"github.com/vedette-ha/vedette/internal/testsupport/skip"
 	"github.com/vedette-ha/vedette/internal/testsupport/tier"
 )
 
@@ -76,9 +77,22 @@ func commandBlocks(t *testing.T) (blocks []docBlock) {
 
 func (b docBlock) inRunbook() bool { return strings.HasPrefix(b.page, "runbooks/") }
 
-// Every block of commands in docs/ must be selected by a test or have an exemption. TestLongRunbookCommands
-// finds the blocks of the runbooks by itself.
-func TestEveryBlockIsRun(t *testing.T) {
+// blocksToRun returns the blocks of commands that have no exemption. It omits those of the runbooks, which
+// TestLongRunbookCommands finds by itself.
+func blocksToRun(t *testing.T) []docBlock {
+	blocks := slices.DeleteFunc(commandBlocks(t), docBlock.inRunbook)
+	for _, e := range exemptions() {
+		before, pattern := len(blocks), regexp.MustCompile(e.pattern)
+		blocks = slices.DeleteFunc(blocks, func(b docBlock) bool { return b.page == e.page && b.language != "" && pattern.MatchString(b.text) })
+		if len(blocks) == before {
+			t.Errorf("%s: the exemption %q is not needed", e.page, e.reason)
+		}
+	}
+	return blocks
+}
+
+// The source of some test selects each block.
+func TestEveryBlockIsSelected(t *testing.T) {
 	harness.Parallel(t)
 	files, err := filepath.Glob(harness.RepoPath("integration/e2e/*/*_test.go"))
 	harness.Must(t, err)
@@ -88,16 +102,24 @@ func TestEveryBlockIsRun(t *testing.T) {
 		harness.Must(t, err)
 		tests.Write(text)
 	}
-	unrun := slices.DeleteFunc(commandBlocks(t), func(b docBlock) bool { return b.inRunbook() || strings.Contains(tests.String(), b.selector()) })
-	for _, e := range exemptions() {
-		before, pattern := len(unrun), regexp.MustCompile(e.pattern)
-		unrun = slices.DeleteFunc(unrun, func(b docBlock) bool { return b.page == e.page && b.language != "" && pattern.MatchString(b.text) })
-		if len(unrun) == before {
-			t.Errorf("%s: the exemption %q is not needed", e.page, e.reason)
+	for _, b := range blocksToRun(t) {
+		if !strings.Contains(tests.String(), b.selector()) {
+			t.Errorf("no test runs this block; select it with %s:\n%s", b.selector(), b.text)
 		}
 	}
-	for _, b := range unrun {
-		t.Errorf("no test runs this block; select it with %s:\n%s", b.selector(), b.text)
+}
+
+// A test has passed with each block, as it reads now. A test that was skipped or has failed does not count.
+func TestEveryBlockIsRun(t *testing.T) {
+	tier.Need(t, tier.Full)
+	for _, b := range blocksToRun(t) {
+		record, kept := harness.BlockRecord(b.page, b.text)
+		if !kept {
+			skip.Manual(t, "make test-all")
+		}
+		if _, err := os.Stat(record); err != nil {
+			t.Errorf("no test has passed with %s:\n%s", b.selector(), b.text)
+		}
 	}
 }
 

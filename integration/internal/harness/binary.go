@@ -25,6 +25,9 @@ const WithoutLineage = "e3a198b"
 // Revision0 is the last release whose vedette init wrote revision 0 of the reference deployment.
 const Revision0 = "f198edf"
 
+// LatestRelease is the release from which users upgrade to the binary under test: 0.3.0.
+const LatestRelease = "8997e38"
+
 // Main is the TestMain of every end-to-end package. It builds the binary unless -binary is set.
 func Main(m *testing.M) {
 	flag.Parse()
@@ -86,6 +89,14 @@ func build(dir, output string) error {
 		return fmt.Errorf("%w\n%s", err, out)
 	}
 	return nil
+}
+
+// BuildTool builds the program in a directory of the repository, and returns its path.
+func BuildTool(t *testing.T, dir string) string {
+	t.Helper()
+	path := filepath.Join(t.TempDir(), filepath.Base(dir))
+	Must(t, buildShared(filepath.Base(dir), path, func(shared string) error { return build(RepoPath(dir), shared) }))
+	return path
 }
 
 // BuildRelease builds an earlier commit of this repository. It uses the current go.mod, whose

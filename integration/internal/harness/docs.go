@@ -1,11 +1,15 @@
 package harness
 
 import (
+	"crypto/sha256"
+	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/vedette-ha/vedette/internal/testsupport/checkout"
 )
 
 // CodeOf returns the fenced code blocks of the given language under a heading of a docs page. An empty
@@ -30,7 +34,28 @@ func CodeOf(t *testing.T, page, heading, language string) []string {
 	if !found || len(blocks) == 0 {
 		t.Fatalf("%s has no code in %q below %q", page, language, heading)
 	}
+	t.Cleanup(func() { recordBlocks(t, page, blocks) })
 	return blocks
+}
+
+// recordBlocks leaves a file for each block that a passing test has used, if the test runner keeps results.
+func recordBlocks(t *testing.T, page string, blocks []string) {
+	if t.Failed() || t.Skipped() {
+		return
+	}
+	for _, block := range blocks {
+		if path, kept := BlockRecord(page, block); kept {
+			Must(t, os.MkdirAll(filepath.Dir(path), 0o755))
+			Must(t, os.WriteFile(path, []byte(t.Name()+"\n"), 0o644))
+		}
+	}
+}
+
+// BlockRecord returns the path of a file that exists once a test has passed with exactly this block of a
+// page. kept is false unless the test runner has started this process.
+func BlockRecord(page, block string) (path string, kept bool) {
+	results := os.Getenv(checkout.ResultsVariable)
+	return filepath.Join(results, "blocks", fmt.Sprintf("%x", sha256.Sum256([]byte(page+"\n"+block)))), results != ""
 }
 
 var CodeBlocks = regexp.MustCompile("(?ms)^```([^\n]*)\n(.*?)^```$")

@@ -16,3 +16,6 @@ func Path(name string) string {
 	}
 	return filepath.Join(dir, name)
 }
+
+// ResultsVariable is the environment variable in which the test runner names its directory of results.
+const ResultsVariable = "VEDETTE_TEST_RESULTS"

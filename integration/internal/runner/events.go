@@ -1,0 +1,173 @@
+package main
+
+import (
+	"encoding/json"
+	"slices"
+	"strings"
+
+	"github.com/vedette-ha/vedette/internal/testsupport/skip"
+)
+
+const modulePath = "github.com/vedette-ha/vedette"
+
+// event is a line of `go test -json`; see `go doc test2json`.
+type event struct {
+	Action, Package, Test, Output string
+	Elapsed                       float64
+}
+
+// A collector turns the events of one command into a result for each job. It does no I/O.
+type collector struct {
+	variant string
+	// finished receives each result, without revision and time, and the test's output.
+	finished func(r result, output string)
+	// say receives the output that belongs to no test, such as compiler errors and each package's verdict.
+	say func(text string)
+
+	packages map[string]*packageRun // by directory
+}
+
+type packageRun struct {
+	jobs      []job
+	tests     map[string]*testRun // top-level tests that have started
+	output    strings.Builder
+	hasFailed bool // one of its tests
+	hasEnded  bool
+}
+
+// testRun is a top-level test with its subtests.
+type testRun struct {
+	output      []event
+	omitted     []skip.Reason
+	explained   map[string]bool // the tests and subtests that have logged a reason
+	unexplained bool            // one has skipped without a reason
+	waiting     bool            // in t.Parallel
+	hasEnded    bool
+}
+
+func newCollector(w work, finished func(result, string), say func(string)) *collector {
+	c := &collector{variant: w.stage.variant, finished: finished, say: say, packages: map[string]*packageRun{}}
+	for _, j := range w.jobs {
+		if c.packages[j.Package] == nil {
+			c.packages[j.Package] = &packageRun{tests: map[string]*testRun{}}
+		}
+		c.packages[j.Package].jobs = append(c.packages[j.Package].jobs, j)
+	}
+	return c
+}
+
+func (c *collector) add(line []byte) {
+	var e event
+	if json.Unmarshal(line, &e) != nil {
+		c.say(string(line))
+		return
+	}
+	dir := "."
+	if e.Package != modulePath {
+		dir = strings.TrimPrefix(e.Package, modulePath+"/")
+	}
+	switch p := c.packages[dir]; {
+	case p == nil:
+		c.say(e.Output)
+	case e.Test != "":
+		c.addToTest(dir, e)
+	case e.Action == "output":
+		if e.Output != "PASS\n" {
+			p.output.WriteString(e.Output)
+		}
+	case e.Action == "pass", e.Action == "fail", e.Action == "skip":
+		c.endPackage(p, e.Action == "fail")
+	}
+}
+
+func (c *collector) addToTest(dir string, e event) {
+	p := c.packages[dir]
+	name, _, isSubtest := strings.Cut(e.Test, "/")
+	t := p.tests[name]
+	if t == nil {
+		t = &testRun{explained: map[string]bool{}}
+		p.tests[name] = t
+	}
+	t.add(e, isSubtest)
+	outcome, isResult := map[string]outcome{"pass": passed, "fail": failed, "skip": skipped}[e.Action]
+	if isSubtest || !isResult {
+		return
+	}
+	if t.unexplained {
+		outcome = failed
+	}
+	t.hasEnded = true
+	p.hasFailed = p.hasFailed || outcome == failed
+	c.finished(result{job: job{c.variant, dir, name}, Outcome: outcome, Seconds: e.Elapsed, Omitted: t.omitted}, t.text())
+	t.output = nil
+}
+
+func (t *testRun) add(e event, isSubtest bool) {
+	switch e.Action {
+	case "output":
+		if !strings.HasPrefix(e.Output, "=== ") {
+			t.output = append(t.output, e)
+		}
+		if reason, found := skip.Parse(e.Output); found {
+			t.explained[e.Test] = true
+			if !slices.Contains(t.omitted, reason) {
+				t.omitted = append(t.omitted, reason)
+			}
+		}
+	case "pause", "cont":
+		t.waiting = e.Action == "pause" && !isSubtest
+	case "skip":
+		rejectsInput := isSubtest && strings.HasPrefix(e.Test, "Fuzz")
+		if !t.explained[e.Test] && !rejectsInput {
+			t.unexplained = true
+			t.output = append(t.output, event{Output: "--- FAIL: " + e.Test + " has skipped without a reason; use package internal/testsupport/skip or tier\n"})
+		}
+	case "fail":
+		t.moveToEnd(e.Test)
+	}
+}
+
+// moveToEnd puts the output of a failed subtest behind that of the others, where a reader looks first.
+func (t *testRun) moveToEnd(test string) {
+	own := slices.DeleteFunc(slices.Clone(t.output), func(e event) bool { return e.Test != test })
+	t.output = append(slices.DeleteFunc(t.output, func(e event) bool { return e.Test == test }), own...)
+}
+
+func (t *testRun) text() string {
+	var text strings.Builder
+	for _, e := range t.output {
+		text.WriteString(e.Output)
+	}
+	return text.String()
+}
+
+// endPackage fails the jobs that lack a result because of a crash, a timeout or an early exit. If a test is
+// to blame, those that had not begun get no result. If none is, nothing that the package reported counts.
+func (c *collector) endPackage(p *packageRun, hasFailed bool) {
+	p.hasEnded = true
+	c.say(p.output.String())
+	for _, j := range p.jobs {
+		if t := p.tests[j.Test]; t != nil && !t.hasEnded && !t.waiting {
+			t.hasEnded = true
+			p.hasFailed = true
+			c.finished(result{job: j, Outcome: failed}, t.text()+"--- FAIL: "+j.Test+" was running when its process ended\n")
+		}
+	}
+	if p.hasFailed {
+		return
+	}
+	for _, j := range p.jobs {
+		if t := p.tests[j.Test]; hasFailed || t == nil || !t.hasEnded {
+			c.finished(result{job: j, Outcome: failed}, "")
+		}
+	}
+}
+
+// end is called when the command has exited.
+func (c *collector) end() {
+	for _, p := range c.packages {
+		if !p.hasEnded {
+			c.endPackage(p, true)
+		}
+	}
+}
