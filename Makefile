@@ -16,7 +16,7 @@ ONE_BUILD = CGO_ENABLED=0 $(GO) test -pgo=off -vet=off -count=1
 # It runs the tiers of tests, and records their results. integration/internal/runner/stages.go lists the stages.
 RESULTS ?= bin/test-results
 RUNNER = GO='$(GO)' MAKE='$(RUNNER_MAKE)' CGO_ENABLED=0 $(GO) run -pgo=off ./integration/internal/runner \
-  -results '$(RESULTS)' -subject '$(value SUBJECT)' -binary '$(BINARY)'
+  -results '$(RESULTS)' -subject '$(value SUBJECT)'
 # Another name for MAKE, whose mention would make `make -n` run the tests.
 RUNNER_MAKE := $(MAKE)
 RESUME = $(if $(AGAIN),,-resume -since '$(SINCE)') $(if $(STRICT),-strict)

@@ -178,7 +178,7 @@ func (x *executor) prepare(ctx context.Context, s stage, t tier.Tier) error {
 		return nil
 	}
 	targets := s.targets
-	if s.binary && x.options.binary == "" {
+	if s.binary {
 		targets = append([]string{"build"}, targets...)
 	}
 	for _, target := range targets {
@@ -240,7 +240,7 @@ func (x *executor) command(ctx context.Context, w work, t tier.Tier) *exec.Cmd {
 	s := w.stage
 	args, env := x.expand(s.args), x.expand(s.env)
 	if s.binary && t > tier.Quick {
-		args = append(args, "-binary="+cmp.Or(x.options.binary, filepath.Join(x.root, "vedette")))
+		args = append(args, "-binary="+filepath.Join(x.root, "vedette"))
 	}
 	argv := append([]string{cmp.Or(os.Getenv("GO"), "go")}, w.goArguments(args)...)
 	if s.background {

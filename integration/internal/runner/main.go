@@ -30,7 +30,6 @@ type options struct {
 	slice   bool
 	strict  bool
 	report  bool
-	binary  string
 	results string
 }
 
@@ -57,7 +56,6 @@ func parseFlags(args []string) (o options, err error) {
 	flags.BoolVar(&o.slice, "slice", false, "afterward, run a part of the full tier that the commit chooses")
 	flags.BoolVar(&o.strict, "strict", false, "fail if a dependency that can be installed is missing")
 	flags.BoolVar(&o.report, "report", false, "run nothing, and print the recorded results")
-	flags.StringVar(&o.binary, "binary", "", "binary for the end-to-end tests above the quick tier (default: make build)")
 	flags.StringVar(&o.results, "results", "bin/test-results", "directory of the results and logs")
 	if err := flags.Parse(args); err != nil {
 		return o, err
@@ -71,11 +69,6 @@ func parseFlags(args []string) (o options, err error) {
 	if *subject != "" {
 		if o.subject, err = regexp.Compile("(?i)" + *subject); err != nil {
 			return o, fmt.Errorf("the subject is a regular expression: %w", err)
-		}
-	}
-	if o.binary != "" {
-		if o.binary, err = filepath.Abs(o.binary); err != nil {
-			return o, err
 		}
 	}
 	if o.results, err = filepath.Abs(o.results); err != nil {

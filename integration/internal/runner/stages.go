@@ -31,7 +31,7 @@ type stage struct {
 
 	targets  []string // what make must build first, above the quick tier
 	program  string   // without it, the tests are recorded as skipped
-	binary   bool     // the tests take -binary
+	binary   bool     // above the quick tier, the tests run the release binary
 	fuzz     bool     // each test is a fuzz target, and runs with new inputs
 	prebuilt []string // a command that replaces go test, in the package's directory
 
