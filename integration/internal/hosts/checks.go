@@ -10,8 +10,8 @@ import (
 	"github.com/vedette-ha/vedette/internal/admin"
 )
 
-// AwaitHealthy waits until the deployment consists of exactly the enabled hosts, and is healthy and in
-// no-loss mode. Findings that merely count the test's own restarts and failovers are tolerated.
+// AwaitHealthy waits until the deployment consists of exactly the enabled hosts, and each set is healthy
+// and in no-loss mode. Findings that merely count the test's own restarts and failovers are tolerated.
 func (f *Fleet) AwaitHealthy() {
 	f.T.Helper()
 	f.Eventually(func() error {
@@ -28,9 +28,21 @@ func (f *Fleet) AwaitHealthy() {
 		if n := len(f.Hosts()); len(p.Masters) == 0 || slices.ContainsFunc(p.Masters, func(m admin.Master) bool { return len(m.Replicas) != n-1 }) || len(p.Sentinels) < n {
 			return fmt.Errorf("want %d hosts: %s", n, out)
 		}
-		_, err := f.Try("vedette cli -h " + f.Hosts()[0] + " -p 26379 sentinel master mymaster | grep -x safe")
-		return err
+		for _, m := range p.Masters {
+			if err := f.checkNoLoss(m.Name); err != nil {
+				return err
+			}
+		}
+		return nil
 	})
+}
+
+func (f *Fleet) checkNoLoss(set string) error {
+	out, _ := f.Try("vedette cli -h " + f.Hosts()[0] + " -p 26379 sentinel master " + set)
+	if !slices.Contains(strings.Fields(out), "safe") {
+		return fmt.Errorf("the no-loss state of %s is not safe; SENTINEL MASTER replies:\n%s", set, out)
+	}
+	return nil
 }
 
 // CheckLogins verifies that no host locks out the operator, its own root user or applications, and that
