@@ -13,7 +13,6 @@ import (
 	"github.com/vedette-ha/vedette/failover"
 	"github.com/vedette-ha/vedette/integration/internal/replay/recording"
 	"github.com/vedette-ha/vedette/integration/internal/simruntime"
-	"github.com/vedette-ha/vedette/internal/testsupport/skip"
 )
 
 var (
@@ -24,9 +23,7 @@ var (
 // The trace covers the order and time of all steps, the sentinels' IDs, and replication IDs and offsets. An
 // occasional run diverges (see README.md), so the test requires only that a trace repeats within five runs.
 func TestOneRunPerSeed(t *testing.T) {
-	if simruntime.Stock() {
-		skip.Unsupported(t, "the stock runtime is not deterministic")
-	}
+	simruntime.RequireSeeded(t)
 	n := fmt.Sprint(max(*seed, 1))
 	for _, test := range []string{"TestSeeds/", "TestNoLossSeeds/", "TestShardSeeds/", "TestProxySeeds/no-loss/"} {
 		traces := map[string]int{}

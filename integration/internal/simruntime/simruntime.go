@@ -6,6 +6,7 @@
 package simruntime
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
 	"math/rand/v2"
@@ -19,11 +20,14 @@ import (
 	"testing"
 	"testing/cryptotest"
 	"testing/synctest"
+
+	"github.com/vedette-ha/vedette/internal/testsupport/skip"
 )
 
 // Environment variables.
 const (
 	runtimeVariable  = "VEDETTE_SIM_RUNTIME" // "seeded", "stock" or "unavailable"; unset until Main has chosen
+	failureVariable  = "VEDETTE_SIM_FAILURE" // why the seeded runtime is unavailable
 	isolatedVariable = "VEDETTE_SIM_TEST"    // the test for which Isolate started this process
 )
 
@@ -39,8 +43,22 @@ func Stock() bool {
 		strings.Contains(os.Getenv("GOFLAGS"), "-overlay")
 }
 
+// RequireSeeded ends a test that needs determinism, unless this process has the seeded runtime. It skips the
+// test if the stock runtime was requested, and otherwise fails it.
+func RequireSeeded(t testing.TB) {
+	t.Helper()
+	switch {
+	case Seeded():
+	case Stock():
+		skip.Unsupported(t, "the stock runtime was requested, and is not deterministic")
+	default:
+		unknown := fmt.Sprintf("%s is %q", runtimeVariable, os.Getenv(runtimeVariable))
+		t.Fatalf("the seeded runtime is unavailable: %s", cmp.Or(os.Getenv(failureVariable), unknown))
+	}
+}
+
 // Main runs the tests with the seeded runtime, and returns the exit status. If that cannot be built, it
-// says so and uses the stock runtime.
+// says so and uses the stock runtime, and the tests that call [RequireSeeded] fail.
 func Main(m *testing.M) int {
 	if os.Getenv(runtimeVariable) != "" || Stock() {
 		return m.Run()
@@ -54,6 +72,7 @@ func Main(m *testing.M) int {
 	if err != nil {
 		fmt.Fprintf(os.Stderr, "simruntime: runs are not deterministic: %v\n", err)
 		os.Setenv(runtimeVariable, "unavailable")
+		os.Setenv(failureVariable, err.Error())
 		return m.Run()
 	}
 	cmd := exec.Command(binary, append([]string{fmt.Sprint("-test.parallel=", runtime.GOMAXPROCS(0))}, os.Args[1:]...)...)
