@@ -36,7 +36,9 @@ type proxiedCluster struct {
 }
 
 func startProxiedCluster(t *testing.T) *proxiedCluster {
-	set, err := loopback.Open(loopback.Config{Dir: t.TempDir(), Ports: harness.Ports, Binary: harness.Vedette, Shards: 2})
+	size := harness.HostSize(t)
+	set, err := loopback.Open(loopback.Config{Dir: t.TempDir(), Ports: harness.Ports, Binary: harness.Vedette, Shards: 2,
+		ServerLines: size.ServerLines(), SentinelEnv: size.ProxyEnv()})
 	harness.Must(t, err)
 	t.Cleanup(func() {
 		set.Close()
@@ -49,6 +51,7 @@ func startProxiedCluster(t *testing.T) *proxiedCluster {
 	c, p := &proxiedCluster{Set: set, t: t, store: fdstoretest.Start(t, 64)}, set.Proxy
 	p.Program, p.Args = "sh", append([]string{"-c", `LISTEN_PID=$$ exec "$0" "$@"`, p.Program}, p.Args...)
 	p.Env = append(p.Env, "NOTIFY_SOCKET="+c.store.Socket)
+	p.Env = append(p.Env, size.ProxyEnv()...)
 	harness.Must(t, set.Start(t.Context()))
 	return c
 }

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net"
 	"slices"
-	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -32,7 +31,7 @@ func startNoLossNetwork(t *testing.T, more ...harness.Variation) *noLossNetwork 
 	t.Helper()
 	n := harness.NewNetwork(t, 5)
 	variations := []harness.Variation{harness.Plain, harness.With(reference.NoLoss), harness.On(n), harness.Timeouts(time.Second, 3*time.Minute),
-		harness.ServerLines("repl-timeout 5", strings.TrimPrefix(strings.Join(harness.IOThreads(), " "), "--"))}
+		harness.ServerLines("repl-timeout 5")}
 	return &noLossNetwork{harness.StartSet(t, append(variations, more...)...), n}
 }
 

@@ -89,7 +89,7 @@ func parseFlags() (o options, err error) {
 	flag.IntVar(&o.parallel, "parallel", 0, "number of worlds to run concurrently (default 10; in modes proxy and shards, one for every two CPUs)")
 	flag.IntVar(&o.restores, "restores", 100, "point-in-time restores to check in each mode; 0 runs no backup")
 	flag.BoolVar(&o.keep, "keep", false, "also keep the directories of worlds that pass")
-	flag.BoolVar(&o.sample, "sample", false, "run only one round of two seeds in each mode, and nothing on a host that cannot inject faults")
+	flag.BoolVar(&o.sample, "sample", false, "run only one round of two seeds in each mode, with both host sizes, and nothing on a host that cannot inject faults")
 	flag.Parse()
 	for name := range strings.SplitSeq(strings.ReplaceAll(*mode, "both", "default,no-loss"), ",") {
 		if !slices.Contains(schedule.Modes(), schedule.Mode(name)) {
@@ -110,6 +110,8 @@ func parseFlags() (o options, err error) {
 		return o, errors.New("-restores must not be negative")
 	case o.seed != 0:
 		o.from, o.faults = o.seed, 1
+	case o.sample:
+		o.from = schedule.SampleStart(o.from)
 	}
 	if o.binary, err = filepath.Abs(o.binary); err != nil {
 		return o, err

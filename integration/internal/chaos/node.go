@@ -80,6 +80,9 @@ func (w *world) newNode(i int) *node {
 	n.name = fmt.Sprint(command, number)
 	n.process = child.Process{Program: w.program(n.name), Dir: filepath.Join(w.dir, n.name)}
 	n.process.Args = []string{command, n.configFile()}
+	if n.sentinel {
+		n.process.Env = w.plan.HostSize().ProxyEnv()
+	}
 	w.mountDisk(n)
 	w.changeDisk(n, func() error { return os.MkdirAll(n.dataDir(), 0o700) })
 	w.setIP(n, w.network.NewIP())

@@ -53,6 +53,7 @@ func (w *world) startProxy(host *sandbox.Host, port int, args ...string) {
 	n.process = child.Process{Program: w.program(n.name), Dir: filepath.Join(w.dir, n.name), Args: slices.Concat([]string{
 		"proxy", "--port", strconv.Itoa(port), "--http-port", proxyHTTPPort, "--lend-certificate",
 	}, args, w.toolArgs(reference.LocalProxyUser))}
+	n.process.Env = w.plan.HostSize().ProxyEnv()
 	w.check(os.MkdirAll(n.process.Dir, 0o700))
 	w.proxies = append(w.proxies, n)
 	w.release(n)

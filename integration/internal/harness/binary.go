@@ -4,6 +4,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"math/rand/v2"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -36,6 +37,9 @@ func Main(m *testing.M) {
 	if !given {
 		_ = flag.Set("test.parallel", strconv.Itoa(defaultParallelism))
 	}
+	if *randomSeed == 0 { // chosen once, so that one value reproduces both the commands and the host size
+		*randomSeed = rand.Uint64()%1_000_000 + 1
+	}
 	if err := runTests(m); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
@@ -44,6 +48,9 @@ func Main(m *testing.M) {
 
 // runTests sets [Vedette] and calls m.Run, whose result becomes the exit status when TestMain returns.
 func runTests(m *testing.M) error {
+	if err := checkHostSizeFlag(); err != nil {
+		return err
+	}
 	if Vedette = *binary; Vedette == "" {
 		dir, err := os.MkdirTemp("", "vedette-e2e")
 		if err != nil {

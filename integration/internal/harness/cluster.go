@@ -23,7 +23,7 @@ func StartCluster(t *testing.T, masters int, other string, more ...string) *loop
 func StartClusterOf(t *testing.T, masters int, binaries []string, more ...string) *loopback.Cluster {
 	t.Helper()
 	c, err := loopback.StartCluster(t.Context(), loopback.ClusterConfig{Dir: t.TempDir(), Ports: Ports, Masters: masters,
-		Nodes: binaries, Timeout: 3 * time.Second, ExtraArgs: more})
+		Nodes: binaries, Timeout: 3 * time.Second, ProgramArgs: map[string][]string{Vedette: HostSize(t).ServerArgs()}, ExtraArgs: more})
 	Must(t, err)
 	t.Cleanup(c.Close)
 	return c

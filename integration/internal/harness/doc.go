@@ -29,6 +29,14 @@
 // If the subject is a user's own configuration, run that: [Launch] starts any command line, [CodeOf]
 // returns the examples of the manual, and package hosts runs them on hosts with systemd.
 //
+// # Host size
+//
+// Two tests in five imitate a large host, where servers run I/O threads, and proxies and the sentinels' proxy
+// ports run two event loops. [HostSize] chooses, and a failed test logs the flags that repeat the choice.
+// Requests on different connections may then run in any order. A test that needs an order waits for the
+// first request's effect, or uses [StartInOrder]. A test's own io-threads or --threads takes precedence, and
+// [Launch] changes nothing.
+//
 // # Talking to a process
 //
 // [Dial] returns a [Client], which keeps the exact bytes of each reply and fails the test on an I/O error.

@@ -2,7 +2,6 @@ package harness
 
 import (
 	"flag"
-	"math/rand/v2"
 	"testing"
 )
 
@@ -10,7 +9,8 @@ import (
 // `go test ./integration/e2e/... -args FLAG` passes a flag to every package.
 var (
 	binary     = flag.String("binary", "", "absolute path of the binary to test (default: build one)")
-	randomSeed = flag.Uint64("random.seed", 1, "seed for random commands; 0 picks a random seed")
+	randomSeed = flag.Uint64("random.seed", 1, "seed for random commands and host sizes; 0 picks a random seed")
+	hostSize   = flag.String("host.size", "", "size of host that deployments imitate: small or large (default: by seed and test)")
 
 	RandomCommands = flag.Int("random.commands", 20_000, "number of random commands to compare; 0 runs until a mismatch or -timeout")
 	Crashes        = flag.Int("crashes", 12, "number of times TestKilledAtAnyInstant kills the server")
@@ -25,10 +25,6 @@ var (
 // Seed returns and logs the seed for a test's random commands.
 func Seed(t *testing.T) uint64 {
 	t.Helper()
-	seed := *randomSeed
-	if seed == 0 {
-		seed = rand.Uint64()%1_000_000 + 1
-	}
-	t.Logf("-random.seed %d", seed)
-	return seed
+	t.Logf("-random.seed %d", *randomSeed)
+	return *randomSeed
 }

@@ -66,6 +66,7 @@ func (s *Set) defineProxy(args []string) Proxy {
 		Args: []string{"proxy", "--master", MasterName, "--sentinel", strings.Join(Addrs(s.Sentinels), ","),
 			"--bind", "127.0.0.1", "--port", strconv.Itoa(port), "--http-port", httpPort}}}
 	p.Args = append(p.Args, args...)
+	p.Env = append(p.Env, s.spec.hostSize.ProxyEnv()...)
 	if s.spec.has(reference.TLS) {
 		p.Args = append(p.Args, "--lend-certificate")
 	}
@@ -124,7 +125,7 @@ func (x Proxy) AwaitForwarded(c *Client) {
 		}
 		return nil
 	})
-	x.Get("/healthz") // a round trip through the proxy's event loop
+	x.Get("/healthz") // a round trip through the proxy's event loops
 }
 
 // AwaitTunneled waits until at least one client reaches its server through a tunnel.

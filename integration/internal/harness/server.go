@@ -1,13 +1,12 @@
 package harness
 
 import (
-	"math/rand/v2"
-	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"testing"
 
+	"github.com/vedette-ha/vedette/integration/internal/hostsize"
 	"github.com/vedette-ha/vedette/internal/platform/child"
 )
 
@@ -21,7 +20,7 @@ func StartVedette(t *testing.T, args ...string) *Process {
 // request order across connections, which multiple I/O threads do not preserve.
 func StartInOrder(t *testing.T, args ...string) *Process {
 	t.Helper()
-	if IOThreads() != nil {
+	if HostSize(t) == hostsize.Large {
 		args = append(args, "--io-threads", "2")
 	}
 	return StartVedette(t, args...)
@@ -43,23 +42,10 @@ func StartServer(t *testing.T, bin string, args ...string) *Process {
 		Args: append([]string{"--port", strconv.Itoa(port), "--bind", "127.0.0.1", "--dir", dir,
 			"--save", "", "--enable-debug-command", "yes"}, args...)}}
 	if bin == Vedette && !slices.Contains(args, "--io-threads") {
-		p.Args = append(p.Args, IOThreads()...)
+		p.Args = append(p.Args, HostSize(t).ServerArgs()...)
 	}
 	p.Start()
 	t.Cleanup(p.Kill)
 	p.WaitReady()
 	return p
-}
-
-// IOThreads returns the --io-threads option selected by VEDETTE_TEST_IO_THREADS, which is a directive
-// value or "random".
-func IOThreads() []string {
-	n := os.Getenv("VEDETTE_TEST_IO_THREADS")
-	switch n {
-	case "":
-		return nil
-	case "random":
-		n = strconv.Itoa(1 + rand.IntN(4))
-	}
-	return []string{"--io-threads", n}
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -71,6 +72,9 @@ func Monitor(t *testing.T, port int, variations ...Variation) *Set {
 func newSet(t *testing.T, variations []Variation) *Set {
 	t.Helper()
 	s := &Set{T: t, spec: newSpec(variations)}
+	if s.spec.hostSize == "" {
+		s.spec.hostSize = HostSize(t)
+	}
 	s.noLoss = s.spec.has(reference.NoLoss)
 	s.Quorum, s.credentials = s.spec.quorum, newCredentials(t, &s.spec)
 	return s
@@ -107,6 +111,7 @@ func (s *Set) AddSentinels(binary string, n int) {
 func (s *Set) DefineSentinel(binary string) *Process {
 	s.T.Helper()
 	p, at := s.newProcess(binary, len(s.Sentinels), 26379)
+	p.Env = s.spec.hostSize.ProxyEnv()
 	if !s.spec.bareSentinels {
 		p.ProxyPort, p.DashboardPort = s.port(6380), s.port(8379)
 		at.ProxyPort, at.DashboardPort = p.ProxyPort, p.DashboardPort
@@ -146,7 +151,11 @@ func (s *Set) defineServer(binary string) *Process {
 		s.MasterPort = at.Port
 	}
 	master := reference.Addr{Host: s.site(0).ip, Port: s.MasterPort}
-	s.configure(p, "redis.conf", s.deployment().ServerConf(at, master), reference.ServerAdmin)
+	d := s.deployment()
+	if binary == Vedette {
+		d.ExtraServerLines = slices.Concat(s.spec.hostSize.ServerLines(), d.ExtraServerLines)
+	}
+	s.configure(p, "redis.conf", d.ServerConf(at, master), reference.ServerAdmin)
 	s.Servers = append(s.Servers, p)
 	return p
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/vedette-ha/vedette/integration/internal/hostsize"
 	"github.com/vedette-ha/vedette/internal/reference"
 	"github.com/vedette-ha/vedette/internal/reference/ca"
 	"github.com/vedette-ha/vedette/internal/reference/loopback"
@@ -30,6 +31,7 @@ type spec struct {
 	certificateLifetime        time.Duration
 	masterHostname             string
 	launcher                   []string
+	hostSize                   hostsize.Size
 
 	hosts []site // of server i and sentinel i; nil means loopback
 	hub   Host   // from which the test reaches them
@@ -129,6 +131,9 @@ func MasterHostname(name string) Variation {
 		SentinelLines("sentinel resolve-hostnames yes")(s)
 	}
 }
+
+// OnHostsOfSize overrides [HostSize], for a test that depends on the number of threads.
+func OnHostsOfSize(size hostsize.Size) Variation { return func(s *spec) { s.hostSize = size } }
 
 // Launcher starts every data server and sentinel through a command, as [Process.Wrap] does.
 func Launcher(argv ...string) Variation { return func(s *spec) { s.launcher = argv } }

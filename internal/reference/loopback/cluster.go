@@ -21,6 +21,8 @@ type ClusterConfig struct {
 	Masters   int           // number of masters
 	Timeout   time.Duration // cluster-node-timeout
 	ExtraArgs []string      // passed to every node
+	// ProgramArgs holds the arguments for the nodes of one binary. They precede ExtraArgs.
+	ProgramArgs map[string][]string
 }
 
 // Cluster is a Redis Cluster of local child processes.
@@ -76,6 +78,7 @@ func (c *Cluster) add(i int) error {
 	}
 	args := append(DataArgs(port, dir, 0), "--cluster-enabled", "yes", "--cluster-port", strconv.Itoa(bus),
 		"--cluster-node-timeout", strconv.FormatInt(c.config.Timeout.Milliseconds(), 10))
+	args = append(args, c.config.ProgramArgs[c.config.Nodes[i]]...)
 	p := &child.Process{Program: c.config.Nodes[i], Args: append(args, c.config.ExtraArgs...), Port: port, Dir: dir,
 		Env: []string{exits.DirVariable + "=" + dir}}
 	if err := p.Start(); err != nil {

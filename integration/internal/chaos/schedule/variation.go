@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/vedette-ha/vedette/integration/internal/hostsize"
 	"github.com/vedette-ha/vedette/internal/reference"
 )
 
@@ -42,6 +43,8 @@ func (p Plan) variations() []variation {
 			fmt.Sprintf("sentinel failover-timeout %s %d", MasterName, shortFailoverTimeout.Milliseconds())}},
 		// A partitioned master then still serves reads, so one that reveals an unconfirmed write can be observed.
 		{name: "lease-reads", applies: p.LeaseReads, sentinelLines: []string{"sentinel no-loss-reads " + MasterName + " lease"}},
+		// The processes otherwise size themselves for this machine.
+		{name: "large-host", applies: p.HostSize() == hostsize.Large, serverLines: p.HostSize().ServerLines()},
 		// What vedette init --witness writes.
 		{name: "witness", applies: p.Mode == Witness || p.Mode == ProxiedShards, sentinelLines: []string{reference.ConsistencyLine(MasterName)}},
 		// The remaining ones cover deployments that vedette init did not write.
@@ -53,6 +56,17 @@ func (p Plan) variations() []variation {
 		{name: string(RDB), applies: p.Persistence == RDB, without: reference.AOF, serverLines: []string{"save 3600 1"}},
 		{name: string(AOFEverysec), applies: p.Persistence == AOFEverysec, serverLines: []string{"appendfsync everysec"}},
 	}
+}
+
+// HostSize returns the size of host that the world imitates. It does not affect the faults.
+func (p Plan) HostSize() hostsize.Size { return hostsize.ForSeed(p.Seed) }
+
+// SampleStart returns the first seed, from the given one on, whose host size differs from that of the next.
+func SampleStart(from uint64) uint64 {
+	for hostsize.ForSeed(from) == hostsize.ForSeed(from+1) {
+		from++
+	}
+	return from
 }
 
 // Deployment returns the plan's deployment without its secrets, and the names of the variations by which

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/vedette-ha/vedette/integration/internal/hostsize"
 	"github.com/vedette-ha/vedette/internal/reference"
 )
 
@@ -20,6 +21,9 @@ func TestPlansCoverTheReference(t *testing.T) {
 			if seed%4 == 3 {
 				want = append(want, "lease-reads")
 			}
+			if seed%5 == 1 || seed%5 == 3 {
+				want = append(want, "large-host")
+			}
 			if mode == Proxy && !slices.Equal(variations, want) {
 				t.Errorf("seed %d of mode proxy has the variations %v", seed, variations)
 			}
@@ -31,6 +35,36 @@ func TestPlansCoverTheReference(t *testing.T) {
 		}
 		if shipped < seeds/2 {
 			t.Errorf("%s: %d of %d seeds have the shipped timers", mode, shipped, seeds)
+		}
+	}
+}
+
+func TestSampleHasBothHostSizes(t *testing.T) {
+	for _, mode := range Modes() {
+		for from := range uint64(20) {
+			first, threaded := SampleStart(from), 0
+			for _, seed := range []uint64{first, first + 1} {
+				d, _ := Generate(seed, mode, Filter{}).Deployment()
+				if slices.Contains(d.ExtraServerLines, "io-threads 3") {
+					threaded++
+				}
+			}
+			if threaded != 1 {
+				t.Errorf("%s: %d of the two seeds from %d have I/O threads", mode, threaded, first)
+			}
+		}
+	}
+}
+
+// The other variations repeat after 24 seeds.
+func TestHostSizeIsIndependentOfOtherVariations(t *testing.T) {
+	for residue := range uint64(24) {
+		sizes := map[hostsize.Size]bool{}
+		for seed := residue; seed < 120; seed += 24 {
+			sizes[Plan{Seed: seed}.HostSize()] = true
+		}
+		if len(sizes) != 2 {
+			t.Errorf("the seeds that are %d modulo 24 have only %v", residue, sizes)
 		}
 	}
 }
