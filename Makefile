@@ -84,6 +84,11 @@ bin/kube: integration/kubernetes/go.mod integration/kubernetes/kube/main.go
 	  -o $(CURDIR)/bin/ tool
 	@touch $@
 
+# helm template, helm lint and kustomize without a cluster, for the tests in integration/e2e/packaging.
+bin/render: integration/kubernetes/go.mod $(wildcard integration/kubernetes/render/*.go)
+	CGO_ENABLED=0 $(GO) -C integration/kubernetes build $(KUBE_FLAGS) -ldflags '$(LDFLAGS)' -o $(CURDIR)/$@ ./render
+	@touch $@
+
 bin/kubernetes.test: $(wildcard integration/kubernetes/*.go) integration/kubernetes/go.mod
 	CGO_ENABLED=0 $(GO) -C integration/kubernetes test -c -vet=off $(KUBE_FLAGS) -ldflags '$(LDFLAGS)' -o $(CURDIR)/$@ .
 

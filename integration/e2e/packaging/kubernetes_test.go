@@ -1,7 +1,6 @@
 package packaging
 
 import (
-	"os/exec"
 	"regexp"
 	"strings"
 	"testing"
@@ -13,18 +12,14 @@ import (
 // intended changes.
 func TestKubernetesOverlays(t *testing.T) {
 	harness.Parallel(t)
-	kubectl := harness.Need(t, "kubectl")
 	for overlay, differs := range map[string]struct{ with, without string }{
 		"base":       {"podAntiAffinity:", "emptyDir:"},
 		"addresses":  {"- announce-hostnames\n        - \"no\"\n", "emptyDir:"},
 		"no-volumes": {"emptyDir: {}", "storage: 10Gi"},
 		"one-node":   {"storage: 10Gi", "podAntiAffinity:"},
 	} {
-		out, err := exec.Command(kubectl, "kustomize", harness.RepoPath("deploy/kubernetes/"+overlay)).CombinedOutput()
-		text := string(out)
+		text := kustomize(t, overlay)
 		switch {
-		case err != nil:
-			t.Errorf("%s: %v: %s", overlay, err, text)
 		case strings.Count(text, "\nkind: StatefulSet\n") != 2 || strings.Count(text, "\nkind: PodDisruptionBudget\n") != 2:
 			t.Errorf("%s: want two StatefulSets and two PodDisruptionBudgets:\n%s", overlay, text)
 		case strings.Count(text, "publishNotReadyAddresses: true") != 2 || strings.Count(text, "podManagementPolicy: Parallel") != 2:
@@ -39,24 +34,16 @@ func TestKubernetesOverlays(t *testing.T) {
 // that creates the cluster.
 func TestKubernetesCluster(t *testing.T) {
 	harness.Parallel(t)
-	out, err := exec.Command(harness.Need(t, "kubectl"), "kustomize", harness.RepoPath("deploy/kubernetes/cluster")).CombinedOutput()
-	text := string(out)
-	if err != nil || !strings.Contains(text, "\n  replicas: 6\n") || strings.Count(text, ".vedette-cluster:6379\n") != 6 {
-		t.Errorf("%v: %s", err, text)
+	text := kustomize(t, "cluster")
+	if !strings.Contains(text, "\n  replicas: 6\n") || strings.Count(text, ".vedette-cluster:6379\n") != 6 {
+		t.Errorf("want six replicas, and six nodes in the Job:\n%s", text)
 	}
 }
 
 // deploy/kubernetes/backup renders a single writer, with the sentinel addresses and passwords of base.
 func TestKubernetesBackup(t *testing.T) {
 	harness.Parallel(t)
-	render := func(dir string) string {
-		out, err := exec.Command(harness.Need(t, "kubectl"), "kustomize", harness.RepoPath("deploy/kubernetes/"+dir)).CombinedOutput()
-		if err != nil {
-			t.Fatalf("%s: %v: %s", dir, err, out)
-		}
-		return string(out)
-	}
-	base, backup := render("base"), render("backup")
+	base, backup := kustomize(t, "base"), kustomize(t, "backup")
 	if !strings.Contains(backup, "\n  replicas: 1\n") || !strings.Contains(backup, "type: Recreate") || strings.Contains(base, "vedette-backup") {
 		t.Errorf("want one writer, which base does not include:\n%s", backup)
 	}
