@@ -81,7 +81,7 @@ func ciStages() []stage {
 			// The packages share six slots for their tests (harness.Parallel); -p=6 keeps them all busy.
 			name: "e2e", tier: tier.CI, packages: (*sourcePackage).isProcessTestPackage, except: manualCoverage,
 			flags: []string{"-p=6"}, args: []string{"-random.commands=30000", "-crashes=20"}, timeout: 2 * time.Hour,
-			targets: []string{"bin/versitygw"}, binary: true, slice: 4,
+			targets: []string{"bin/versitygw", "bin/render"}, binary: true, slice: 4,
 		},
 		{
 			// Two fleets at a time: more starve each other on a small machine.
