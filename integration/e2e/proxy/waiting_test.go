@@ -87,6 +87,9 @@ func TestProxyWithAConnectionPerRequest(t *testing.T) {
 	harness.Parallel(t)
 	for _, program := range []string{harness.Vedette, harness.Need(t, "redis-server")} {
 		s, x := newProxiedSet(t, program)
+		for _, sentinel := range s.Sentinels {
+			sentinel.Kill() // their connections would count too, and more of them the longer the test takes
+		}
 		// Columns: sl local_address rem_address st, where 06 is TIME_WAIT.
 		pattern := regexp.MustCompile(fmt.Sprintf(`:[0-9A-F]{4} [0-9A-F]{8}:%04X 06 `, s.Servers[0].Port))
 		portsInTimeWait := func() int {
@@ -111,7 +114,7 @@ func TestProxyWithAConnectionPerRequest(t *testing.T) {
 			c.Conn.Close()
 		}
 		x.AwaitMetric(`connected_clients\{.*\} 0`)
-		if n := portsInTimeWait() - before; n > connections/5 { // the sentinels leave some
+		if n := portsInTimeWait() - before; n > connections/5 {
 			t.Errorf("%s: %d connections have left %d source ports in TIME_WAIT", program, connections, n)
 		}
 	}
