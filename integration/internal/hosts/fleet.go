@@ -44,6 +44,7 @@ func New(t *testing.T) *Fleet {
 	harness.Must(t, err)
 	f := &Fleet{T: t, Dir: dir, Share: dir + "/share", image: image, hosts: map[string]*host{}}
 	f.startWorkstation()
+	f.writeSize()
 	f.UseBinary(harness.Vedette)
 	t.Cleanup(func() {
 		if t.Failed() {

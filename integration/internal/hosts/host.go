@@ -54,6 +54,7 @@ func (f *Fleet) create(h *host) error {
 		"--cap-add", "SYS_ADMIN", "--cap-add", "NET_ADMIN", "--cap-add", "SYS_PTRACE",
 		"--tmpfs", "/run", "--tmpfs", "/run/lock", "-v", "/var", "-v", "/etc", "-v", strings.Replace(f.image, ":", "-", 1)+":/usr:ro",
 		"-v", f.hostsFile(h)+":/etc/hosts:ro", "-v", f.Dir+"/.fleet/resolv.conf:/etc/resolv.conf:ro",
+		"-v", f.sizeMount(),
 		"-v", f.Dir+"/.fleet/key.pub:/etc/ssh/fleet.pub:ro", "-v", f.Share+":"+f.Share, f.image, "/boot.sh")
 	return err
 }
