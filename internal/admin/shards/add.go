@@ -47,7 +47,7 @@ func (a *Admin) Add(ctx context.Context, via string, addrs []string, role Role) 
 		return nil
 	}
 	for _, m := range nodes {
-		if err := a.join(ctx, t[0], m); err != nil {
+		if err := a.join(ctx, t.entryFor(m), m); err != nil {
 			return err
 		}
 		if err := a.provision(ctx, t[0], m, !role.Replica); err != nil {
@@ -110,11 +110,24 @@ func checkReplicates(m, master *member) error {
 	return nil
 }
 
+// entryFor returns the member that introduces m. If this tool reaches m over loopback, it prefers one on another
+// host, so that the cluster learns the network address of m.
+func (t topology) entryFor(m *member) *member {
+	remote := t.live().filter(func(other *member) bool { return !isLoopback(other.ip) })
+	if isLoopback(m.ip) && len(remote) > 0 {
+		return remote[0]
+	}
+	return t[0]
+}
+
 // join introduces m to the cluster of entry, and waits until m and all live masters know each other.
 func (a *Admin) join(ctx context.Context, entry, m *member) error {
 	if entry.sees(m.ID) == nil {
-		_, port, _ := net.SplitHostPort(m.endpoint)
-		if _, err := a.do(ctx, entry, "CLUSTER", "MEET", m.ip, port, m.Bus); err != nil {
+		pair := topology{entry, m}
+		meet := planMeetings([]string{entry.ip, m.ip})[0]
+		from, to := pair[meet.from], pair[meet.to]
+		_, port, _ := net.SplitHostPort(to.endpoint)
+		if _, err := a.do(ctx, from, "CLUSTER", "MEET", to.ip, port, to.Bus); err != nil {
 			return err
 		}
 	}

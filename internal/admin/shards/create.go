@@ -55,8 +55,8 @@ func Create(ctx context.Context, p Plan) error {
 			return err
 		}
 	}
-	for i := 1; i < len(p.Nodes); i++ {
-		if err := c.retryOn(ctx, 0, func(conn *client.Conn) error { return c.meet(ctx, i, conn) }); err != nil {
+	for _, m := range planMeetings(c.ips) {
+		if err := c.retryOn(ctx, m.from, func(conn *client.Conn) error { return c.meet(ctx, m.to, conn) }); err != nil {
 			return err
 		}
 	}
@@ -116,7 +116,29 @@ func (c *creation) prepare(ctx context.Context, i int, conn *client.Conn) error 
 	return nil
 }
 
-// meet sends the first node a CLUSTER MEET for node i. It uses the IP address, since MEET does not
+// meeting is a CLUSTER MEET that is sent to the node from, with the address of the node to. Both are indexes.
+type meeting struct{ from, to int }
+
+// planMeetings returns the meetings that connect the nodes which this tool has reached at ips. A loopback address,
+// to which a host may resolve its own name, is never given to a node on another host. The local node makes the
+// contact instead, and the other one sees its network address.
+func planMeetings(ips []string) (plan []meeting) {
+	hub := max(slices.IndexFunc(ips, func(ip string) bool { return !isLoopback(ip) }), 0)
+	for i, ip := range ips {
+		switch {
+		case i == hub:
+		case isLoopback(ip) && !isLoopback(ips[hub]):
+			plan = append(plan, meeting{from: i, to: hub})
+		default:
+			plan = append(plan, meeting{from: hub, to: i})
+		}
+	}
+	return plan
+}
+
+func isLoopback(ip string) bool { return net.ParseIP(ip).IsLoopback() }
+
+// meet sends a CLUSTER MEET for node i on conn. It uses the IP address, since MEET does not
 // accept hostnames.
 func (c *creation) meet(ctx context.Context, i int, conn *client.Conn) error {
 	_, port, err := net.SplitHostPort(c.Nodes[i])

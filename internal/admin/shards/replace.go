@@ -69,7 +69,7 @@ func (a *Admin) Replace(ctx context.Context, r Replacement) (replaced bool, err 
 	if err := a.checkReplacement(ctx, &r, t, old, next, master); err != nil || a.DryRun {
 		return err == nil, err
 	}
-	if err := a.join(ctx, t[0], next); err != nil {
+	if err := a.join(ctx, t.entryFor(next), next); err != nil {
 		return false, err
 	}
 	source := old
