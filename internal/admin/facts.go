@@ -57,7 +57,7 @@ func (p *Snapshot) facts(m *Master, r *report, nodes map[string]nodeReply, views
 	}
 	mergeConfig(f, nodes)
 	for _, a := range views {
-		f.Sentinels = mergeSentinelView(f.Sentinels, a, m, a == r.source)
+		f.Sentinels = mergeSentinelView(f.Sentinels, a, m, r)
 	}
 	return f
 }
@@ -117,7 +117,8 @@ func classifyError(s *topology.Server, err error) {
 }
 
 // mergeSentinelView updates list with the result of querying one sentinel directly.
-func mergeSentinelView(list []topology.Sentinel, a *sentinelView, m *Master, source bool) []topology.Sentinel {
+func mergeSentinelView(list []topology.Sentinel, a *sentinelView, m *Master, r *report) []topology.Sentinel {
+	source := a == r.source
 	i := slices.IndexFunc(list, func(s topology.Sentinel) bool {
 		return s.Self && source || !s.Self && (s.Addr == a.addr || a.id != "" && s.ID == a.id)
 	})
@@ -157,6 +158,7 @@ func mergeSentinelView(list []topology.Sentinel, a *sentinelView, m *Master, sou
 	}
 	if known := a.master(m.Name); known != nil {
 		s.Master = known.addr()
+		s.RejectedReplicas = r.rejected[a]
 		if !source {
 			s.Ignored = topology.DecodeLines(known["ignored-lines"])
 		}

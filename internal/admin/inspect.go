@@ -42,6 +42,8 @@ type report struct {
 	why       resp.Value
 	history   resp.Value
 	facts     *topology.Set // SENTINEL FACTS; nil if unsupported
+
+	rejected map[*sentinelView][]topology.WrongAddress // see fetchRejectedReplicas
 }
 
 // nodeReply is the result of querying a data server.
@@ -188,6 +190,7 @@ func (d *Deployment) fetchReports(ctx context.Context, views []*sentinelView) []
 				reports[i] = r
 			}
 			if r.err == nil {
+				r.rejected = d.fetchRejectedReplicas(ctx, left, r)
 				return
 			}
 			left = slices.DeleteFunc(left, func(a *sentinelView) bool { return a == w })
@@ -215,6 +218,26 @@ func (d *Deployment) fetchReport(ctx context.Context, w *sentinelView, name stri
 		r.why, r.history, r.facts = replies[4], replies[5], factsOf(replies[6], name)
 	}
 	return r
+}
+
+// fetchRejectedReplicas asks the sentinels that count fewer replicas than the source of r which addresses they
+// reject. A replica that a sentinel has merely not discovered yet is not among those.
+func (d *Deployment) fetchRejectedReplicas(ctx context.Context, views []*sentinelView, r *report) map[*sentinelView][]topology.WrongAddress {
+	name, rejected := r.master["name"], map[*sentinelView][]topology.WrongAddress{}
+	for _, w := range views {
+		m := w.master(name)
+		if m == nil || !w.isVedette() || m.int("num-slaves") >= r.master.int("num-slaves") {
+			continue
+		}
+		replies, err := d.querySentinel(ctx, w.addr, []any{"SENTINEL", "FACTS", name})
+		if err != nil {
+			continue // it has just replied, so the next inspection reports why it no longer does
+		}
+		if f := factsOf(replies[0], name); f != nil {
+			rejected[w] = f.WrongAddresses
+		}
+	}
+	return rejected
 }
 
 func factsOf(v resp.Value, name string) *topology.Set {

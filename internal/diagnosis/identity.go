@@ -2,6 +2,7 @@ package diagnosis
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/vedette-ha/vedette/internal/topology"
 )
@@ -17,6 +18,22 @@ func (ck *checker) checkReplicaAddresses() {
 		ck.report(KindReplicaAddress, a.Addr, fmt.Sprintf("The master lists a replica at %s, but %s. A service mesh or NAT may hide the replica's address.", a.Addr, cause)).
 			impact("That address is never promoted or given to clients.").
 			advise("To fix this, " + announceAdvice + ", and restart the replicas.")
+	}
+}
+
+// checkRejectedReplicas reports the addresses that s rejects, although the reporting sentinel does not.
+func (ck *checker) checkRejectedReplicas(s *topology.Sentinel) {
+	for _, a := range s.RejectedReplicas {
+		if slices.ContainsFunc(ck.f.WrongAddresses, func(known topology.WrongAddress) bool { return known.Addr == a.Addr }) {
+			continue
+		}
+		cause := "it reaches another server at that address"
+		if a.Why == topology.AddressLoopback {
+			cause = "it takes that for a loopback address"
+		}
+		ck.report(KindReplicaRejected, s.Addr, fmt.Sprintf("%s ignores the replica %s: %s.", sentinelSubject(s), a.Addr, cause)).
+			impact("That sentinel never promotes the replica, and a failover can take longer.").
+			advise("Check DNS and /etc/hosts on that sentinel's host. If it runs an older version than its peers or this tool, upgrade it.")
 	}
 }
 

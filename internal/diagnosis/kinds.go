@@ -187,6 +187,7 @@ var catalog = [...]KindInfo{
 	{KindSentinelPartitioned, Degraded, shared, "a sentinel is partitioned from its peers"},
 	{KindSentinelForming, Degraded, shared, "a sentinel has not joined the sentinel cluster"},
 	{KindSentinelDisagrees, Degraded, 0, "a sentinel directs clients to a different master"},
+	{KindReplicaRejected, Degraded, 0, "a sentinel ignores a replica that other sentinels use"},
 	{KindDuplicateID, Degraded, shared, "two sentinels have the same `myid`"},
 	{KindSecretMismatch, Degraded, shared, "a sentinel has a different `cluster-secret`"},
 	{KindForeignSentinel, Degraded, 0, "a sentinel of another deployment replies at a known address"},
@@ -357,6 +358,7 @@ const (
 	KindSentinelPartitioned  Kind = "sentinel-cut-off"
 	KindSentinelForming      Kind = "sentinel-forming"
 	KindSentinelDisagrees    Kind = "disagree"
+	KindReplicaRejected      Kind = "replica-rejected"
 	KindDuplicateID          Kind = "twins"
 	KindSecretMismatch       Kind = "secret"
 	KindForeignSentinel      Kind = "foreign-sentinel"

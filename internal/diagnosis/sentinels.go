@@ -18,6 +18,7 @@ func (ck *checker) checkSentinels() {
 	for i := range ck.f.Sentinels {
 		s := &ck.f.Sentinels[i]
 		ck.checkSentinel(s)
+		ck.checkRejectedReplicas(s)
 		ck.checkCertExpiry(s.Addr, sentinelSubject(s), s.Expires)
 		if skew := max(s.ClockOff, -s.ClockOff); skew >= clockSkewWarn && !s.Self {
 			ck.reportClockSkew(s.Addr, sentinelSubject(s), s.ClockOff)

@@ -47,6 +47,8 @@ type Sentinel struct {
 	Tilt, Joining   bool
 	Version         string `json:"-"`
 	Master          string // master address that it gives to clients
+	// RejectedReplicas lists the addresses at which it uses no replica, if it counts fewer than the reporting sentinel.
+	RejectedReplicas []WrongAddress `json:",omitempty"`
 }
 
 // Usable reports whether s can vote: it is reachable and its Raft store is writable.

@@ -119,6 +119,9 @@ func (s *state) ready(o *Policy) error {
 		w := &s.Warnings[i]
 		accepted := o.AllowDowntime && w.Is(diagnosis.KindNoSpareInSync, diagnosis.KindNoReplica) || s.excludedOnPurpose(w) ||
 			w.Is(diagnosis.KindNoSpareInSync) && s.needsNoSpare(o, w.Master)
+		if w.Is(diagnosis.KindReplicaRejected) {
+			continue // older sentinels reject the replica on their own host, and only an upgrade fixes that
+		}
 		if w.Health > admin.Healthy && !w.CountsRecentEvents() && !w.IsDeviation() && !accepted && !slices.Contains(o.Ignore, w.Kind) {
 			return fmt.Errorf("%s (finding %q)", w.Line(), w.Kind)
 		}

@@ -73,6 +73,7 @@ func TestStops(t *testing.T) {
 		{finding("lags"), Policy{}, `"lags"`},
 		{finding("lags"), Policy{Ignore: []string{"lags"}}, ""},
 		{finding("failovers"), Policy{}, ""},
+		{finding("replica-rejected"), Policy{}, ""},
 		{unfit(0, ""), Policy{}, ""},
 		{unfit(100, ""), Policy{}, `"unfit"`},
 		{unfit(0, "NOGOODSLAVE"), Policy{}, `"unfit"`},
