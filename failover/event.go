@@ -22,6 +22,8 @@ type (
 	LinkUp struct {
 		At   time.Time
 		Node Node
+		// LocalIP is this sentinel's address on the link, or its announce-ip if that is an IP address. It may be empty.
+		LocalIP string
 	}
 	// LinkDown reports a lost command link or a failed dial. It is sent for every failed dial, even if
 	// the link was already down, because crash detection relies on refused connections.

@@ -37,3 +37,8 @@ func (m *Machine) withAddresses(text string) string {
 // Shown returns the address to announce to clients and data nodes. A resolved host name is replaced
 // with its IP address, unless announce-hostnames is set.
 func (m *Machine) Shown(a Addr) Addr { return m.names.Shown(a) }
+
+// ForOtherHosts returns the address to pass on in place of ip, which is the address of host here, or the local
+// address of a connection to it. They differ if this host resolves its own name to a loopback address. It returns
+// "" while the address is unknown.
+func (m *Machine) ForOtherHosts(host, ip string) string { return m.names.ForOtherHosts(host, ip) }

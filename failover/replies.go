@@ -11,6 +11,7 @@ import (
 
 // LinkUp marks a link as connected and polls the instance immediately.
 func (m *Machine) linkUp(ev LinkUp) {
+	m.names.LinkUp(ev.Node, ev.LocalIP)
 	if w, n := m.dataNode(ev.Node); n != nil {
 		w.LinkUp(n)
 		m.reconcile(w)

@@ -108,7 +108,7 @@ func (lp *loop) publishHello(a failover.SayHello) {
 	if n == nil {
 		return
 	}
-	ip, ownPort := lp.s.announced(n.command.LocalIP())
+	ip, ownPort := lp.s.announced(lp.localIPForOthers(n.command))
 	if ip == "" {
 		return
 	}

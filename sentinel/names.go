@@ -2,12 +2,21 @@ package sentinel
 
 import (
 	"cmp"
+	"net"
 
 	"github.com/vedette-ha/vedette/internal/client"
 	"github.com/vedette-ha/vedette/internal/resolver"
+	"github.com/vedette-ha/vedette/sentinel/link"
 )
 
-// This file prepares the sentinel and its data servers for a failover during a DNS outage.
+// This file handles host names. It prepares the sentinel and its data servers for a failover during a DNS outage.
+
+// localIPForOthers returns this sentinel's address on l, or "" if it is unknown. A link to this host's own name
+// may use loopback, and then yields the host's network address.
+func (lp *loop) localIPForOthers(l *link.Link) string {
+	host, _, _ := net.SplitHostPort(l.Address())
+	return lp.m.ForOtherHosts(host, l.LocalIP())
+}
 
 // expect tells the sentinel's resolver how to recognize the node.
 func (n *nodeLinks) expect(s *Sentinel) {
@@ -38,7 +47,8 @@ func announceMembers(lp *loop, set string, only *nodeLinks) {
 			continue
 		}
 		if resolver.IsName(node.Addr.Host) {
-			named = append(named, resolver.Member{Addr: node.Addr.String(), ID: n.parsedInfo.RunID, IP: lp.s.resolver.Last(node.Addr.Host)})
+			ip := lp.m.ForOtherHosts(node.Addr.Host, lp.s.resolver.Last(node.Addr.Host))
+			named = append(named, resolver.Member{Addr: node.Addr.String(), ID: n.parsedInfo.RunID, IP: ip})
 		}
 		if n.parsedInfo.Vedette && n.responsive && (only == nil || n == only) {
 			recipients = append(recipients, n)

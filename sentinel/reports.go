@@ -2,6 +2,7 @@ package sentinel
 
 import (
 	"bytes"
+	"net"
 	"errors"
 	"slices"
 	"strings"
@@ -97,13 +98,17 @@ func (lp *loop) linkUp(l *link.Link, now time.Time) {
 	}
 	lp.links[node].service.LinkUp(now)
 	lp.links[node].retryHeartbeats()
-	if ip := l.LocalIP(); ip != "" {
+	if ip := lp.localIPForOthers(l); ip != "" {
 		lp.s.setOwnIP(ip)
 	}
 	if ip := lp.s.resolver.Last(node.Addr.Host); ip != "" {
 		lp.step(failover.Resolved{At: now, Host: node.Addr.Host, IP: ip})
 	}
-	lp.step(failover.LinkUp{At: now, Node: node})
+	localIP := l.LocalIP()
+	if announced := lp.s.settings().AnnounceIP; net.ParseIP(announced) != nil {
+		localIP = announced // behind NAT, other hosts know only this one
+	}
+	lp.step(failover.LinkUp{At: now, Node: node, LocalIP: localIP})
 }
 
 func (lp *loop) linkDown(ev link.Down, now time.Time) {

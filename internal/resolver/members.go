@@ -80,7 +80,7 @@ func (r *Resolver) expect(m Member) (h *host, newID bool) {
 		return nil, false
 	}
 	h = r.entry(name)
-	// A sentinel's host often resolves its own name to a loopback address.
+	// An older sentinel passes on the loopback address to which its host resolves its own name.
 	if ip, err := netip.ParseAddr(m.IP); err == nil && !h.answered && m.IP != first(h.ips) && (len(h.ips) == 0 || !ip.IsLoopback()) {
 		h.replace([]string{m.IP})
 	}

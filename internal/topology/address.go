@@ -19,3 +19,9 @@ const (
 func IsLoopback(host string) bool {
 	return host == "localhost" || (strings.HasPrefix(host, "127.") || strings.Contains(host, ":")) && net.ParseIP(host).IsLoopback()
 }
+
+// IsNetworkIP reports whether host is an IP address other than loopback.
+func IsNetworkIP(host string) bool {
+	ip := net.ParseIP(host)
+	return ip != nil && !ip.IsLoopback()
+}

@@ -62,16 +62,28 @@ func (rs *ReplicaSet) WrongAddress(n *Server) string {
 }
 
 // onSingleHost reports whether the loopback address of n means the same server to all sentinels. It does
-// if the master was configured or has served at such an address. Otherwise, the replica must itself
-// connect over loopback, and no sentinel may be on another host.
+// if the master was configured or has served at such an address. Otherwise, no sentinel may be on another
+// host, and this sentinel or the replica itself must connect to the master over loopback.
 func (rs *ReplicaSet) onSingleHost(n *Server) bool {
-	if rs.mon.names.isLoopback(rs.Agreed.Addr) || rs.mon.names.isLoopback(rs.Agreed.First) || rs.WasMaster(n.ID.Addr) {
+	names := rs.mon.names
+	if names.isLoopback(rs.Agreed.Addr) || names.isLoopback(rs.Agreed.First) || rs.WasMaster(n.ID.Addr) {
 		return true
 	}
-	return rs.mon.names.isLoopback(n.Info.MasterAddr) && n.Info.MasterAddr.Port == rs.Agreed.Addr.Port && rs.SharesHistory(n) &&
-		!slices.ContainsFunc(rs.PeerViews, func(s *PeerView) bool {
-			return !rs.mon.names.isLoopback(s.Peer.Addr) && rs.mon.names.ip(s.Peer.Addr.Host) != rs.mon.names.ip(rs.Agreed.Addr.Host)
-		})
+	if rs.hasPeerOnOtherHost() {
+		return false
+	}
+	if names.isLoopbackHere(rs.Agreed.Addr) {
+		return true
+	}
+	return names.isLoopbackHere(n.Info.MasterAddr) && n.Info.MasterAddr.Port == rs.Agreed.Addr.Port && rs.SharesHistory(n)
+}
+
+// hasPeerOnOtherHost reports whether some peer may be neither on this host nor on the master's.
+func (rs *ReplicaSet) hasPeerOnOtherHost() bool {
+	names := rs.mon.names
+	return slices.ContainsFunc(rs.PeerViews, func(s *PeerView) bool {
+		return !names.isLoopbackHere(s.Peer.Addr) && !names.sameHost(s.Peer.Addr.Host, rs.Agreed.Addr.Host)
+	})
 }
 
 // checkListed compares the servers that respond at the replicas' addresses with the master's current list

@@ -1,6 +1,8 @@
 package monitor
 
 import (
+	"cmp"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -12,9 +14,18 @@ const maxHostnames = 4096 // size of the host name cache
 
 // Hostnames matches host names with IP addresses, since a node may be known by either. The zero value is
 // ready to use.
+//
+// What a name resolves to here is no fact about other hosts. Debian maps a host's own name to 127.0.1.1, while
+// the others resolve it to its network address. A name with a loopback address therefore stands for this host's
+// network address, in comparisons and in all that the sentinel tells others.
 type Hostnames struct {
 	Announce bool // announce-hostnames
 	ips      map[string]string
+
+	// The addresses of this host on the newest links to a data server and to a peer that do not use loopback.
+	serverLinkIP, peerLinkIP string
+	// nodeIPs holds distinct network addresses of nodes. Two suffice to show that there is another host.
+	nodeIPs []string
 }
 
 // Resolved caches the IP address of a host name.
@@ -25,12 +36,53 @@ func (h *Hostnames) Resolved(host, ip string) {
 	if _, known := h.ips[host]; known || len(h.ips) < maxHostnames {
 		h.ips[host] = ip
 	}
+	h.noteHost(ip)
+}
+
+// noteHost records the host of a node, which may be a name.
+func (h *Hostnames) noteHost(host string) {
+	if len(h.nodeIPs) < 2 && topology.IsNetworkIP(host) && !slices.Contains(h.nodeIPs, host) {
+		h.nodeIPs = append(h.nodeIPs, host)
+	}
+}
+
+// knowsOtherHosts reports whether some node may be on another host. If none is, loopback addresses stay as they
+// are, since the servers may listen on no other.
+func (h *Hostnames) knowsOtherHosts() bool {
+	return slices.ContainsFunc(h.nodeIPs, func(ip string) bool { return !h.isOwnIP(ip) })
+}
+
+// LinkUp records this host's address on a new link.
+func (h *Hostnames) LinkUp(to Node, localIP string) {
+	switch {
+	case !topology.IsNetworkIP(localIP):
+	case to.Sentinel != "":
+		h.peerLinkIP = localIP
+	default:
+		h.serverLinkIP = localIP
+	}
+}
+
+// networkIP returns the address by which other hosts know this one, or "". Replication may have a network of
+// its own, so links to data servers take precedence.
+func (h *Hostnames) networkIP() string { return cmp.Or(h.serverLinkIP, h.peerLinkIP) }
+
+func (h *Hostnames) isOwnIP(ip string) bool { return ip != "" && ip == h.networkIP() }
+
+// ForOtherHosts returns the address to pass on in place of ip, which is the address of host here, or the local
+// address of a connection to it. It returns "" if other hosts need this host's network address, and no link
+// has shown that yet.
+func (h *Hostnames) ForOtherHosts(host, ip string) string {
+	if isOwnName(host, ip) && h.knowsOtherHosts() {
+		return h.networkIP()
+	}
+	return ip
 }
 
 // Shown returns the address to announce to clients and data servers.
 func (h *Hostnames) Shown(a info.Addr) info.Addr {
 	if ip, ok := h.ips[a.Host]; ok && !h.Announce {
-		a.Host = ip
+		a.Host = cmp.Or(h.ForOtherHosts(a.Host, ip), a.Host)
 	}
 	return a
 }
@@ -46,14 +98,50 @@ func (h *Hostnames) SameAddr(a, b info.Addr) bool {
 	if a == b {
 		return true
 	}
-	return a.Port == b.Port && !a.IsZero() && h.ip(a.Host) == h.ip(b.Host)
+	return a.Port == b.Port && !a.IsZero() && h.sameHost(a.Host, b.Host)
 }
 
-func (h *Hostnames) isLoopback(a info.Addr) bool { return topology.IsLoopback(h.ip(a.Host)) }
+func (h *Hostnames) sameHost(a, b string) bool {
+	ipA, ipB := h.ip(a), h.ip(b)
+	switch {
+	case isOwnName(a, ipA) == isOwnName(b, ipB):
+		return ipA == ipB
+	case ipA == ipB: // this host's name, and the loopback address that it has only here
+		return !h.knowsOtherHosts()
+	case isOwnName(a, ipA):
+		return h.isOwnIP(ipB)
+	}
+	return h.isOwnIP(ipA)
+}
 
+// isLoopback reports whether a is a loopback address on every host, and so leads to a different server on each.
+func (h *Hostnames) isLoopback(a info.Addr) bool {
+	return h.isLoopbackHere(a) && !isOwnName(a.Host, h.ip(a.Host))
+}
+
+// isLoopbackHere reports whether this sentinel reaches a over loopback.
+func (h *Hostnames) isLoopbackHere(a info.Addr) bool { return topology.IsLoopback(h.ip(a.Host)) }
+
+// ip returns the address of host here, or the name if it has not been resolved.
 func (h *Hostnames) ip(host string) string {
 	if ip, ok := h.ips[host]; ok {
 		return ip
 	}
 	return strings.ToLower(host)
+}
+
+// isOwnName reports whether host, which has the address ip here, is a name of this host that other hosts may
+// resolve to its network address.
+func isOwnName(host, ip string) bool {
+	return topology.IsLoopback(ip) && !topology.IsLoopback(host) && !isLocalhostName(host)
+}
+
+// isLocalhostName reports whether name is one that RFC 6761 or a distribution's /etc/hosts reserves for loopback.
+func isLocalhostName(name string) bool {
+	name = strings.TrimSuffix(strings.ToLower(name), ".")
+	switch label, _, _ := strings.Cut(name, "."); label {
+	case "localhost", "localhost4", "localhost6", "ip6-localhost", "ip6-loopback":
+		return true
+	}
+	return strings.HasSuffix(name, ".localhost")
 }

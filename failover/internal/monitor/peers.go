@@ -261,6 +261,7 @@ func (mon *Monitor) connectPeer(p *Peer) {
 		return
 	}
 	s := mon.strictestSettings()
+	mon.names.noteHost(p.Addr.Host)
 	mon.host.Connect(p.LinkID(), p.Addr, mon.redialInterval(&s), nil)
 }
 

@@ -223,6 +223,7 @@ func (w *Watch) RemoveServer(n *Server) {
 }
 
 func (w *Watch) connect(n *Server) {
+	w.mon.names.noteHost(n.ID.Addr.Host)
 	w.mon.host.Connect(n.ID, n.ID.Addr, w.mon.redialInterval(w.Settings()), w.Settings())
 }
 
