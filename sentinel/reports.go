@@ -2,8 +2,8 @@ package sentinel
 
 import (
 	"bytes"
-	"net"
 	"errors"
+	"net"
 	"slices"
 	"strings"
 	"time"
