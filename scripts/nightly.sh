@@ -22,6 +22,7 @@ $GO test -c -o bin/sim.test ./integration/sim
 )
 $MAKE --no-print-directory bin/versitygw
 full="env VEDETTE_TEST_TIER=full $ONE_BUILD"
+env $ONE_BUILD -timeout 1h $E2E -args -host.size large
 $full -timeout 1h -run '^Test(Random|ProxyRandom|KilledAtAnyInstant)' $E2E -args -random.commands 100000 -crashes 50
 $full -timeout 4h -run TestLongMovesAreKilled ./integration/e2e/cluster -args -kills 200
 $full -timeout 1h -run 'TestRandomBackups|TestLong(Backup|Restore)' $E2E -args -backup.rounds 20 -random.seed 0
