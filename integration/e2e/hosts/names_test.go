@@ -9,6 +9,7 @@ import (
 
 	"github.com/vedette-ha/vedette/integration/internal/harness"
 	"github.com/vedette-ha/vedette/integration/internal/hosts"
+	"github.com/vedette-ha/vedette/internal/testsupport/tier"
 	"github.com/vedette-ha/vedette/internal/topology"
 )
 
@@ -19,6 +20,7 @@ ssh: {user: deploy}
 
 // Each host resolves its own name to 127.0.1.1, and the others resolve it to its network address.
 func TestHostNames(t *testing.T) {
+	tier.Need(t, tier.Full)
 	hosts.Need(t)
 	harness.Alone(t)
 	f := hosts.New(t)

@@ -44,8 +44,9 @@ func manualSets() (pages, events hosts.Set) {
 	return hosts.Set{Name: "pages", Addr: "127.0.0.1:6381"}, hosts.Set{Name: "events", Addr: "127.0.0.1:6382", Sharded: true}
 }
 
-// The sample that CI runs: a replica set, a cache and shards on the same hosts.
+// A replica set, a cache and shards are installed together on the same hosts.
 func TestSets(t *testing.T) {
+	tier.Need(t, tier.Full)
 	pages, events := manualSets()
 	f := applyLayout(t, harness.CodeOf(t, "how-to/sets.md", "Adding a set", "yaml")[0])
 	for _, set := range []hosts.Set{{Addr: hosts.LocalProxy}, pages, events} {
