@@ -125,7 +125,7 @@ func selectWork(packages []*sourcePackage, stages []stage, o options) (selected 
 		w := workOf(s, packages)
 		if o.subject != nil {
 			w = w.narrow(func(j job) bool {
-				return slices.ContainsFunc([]string{s.name, j.Package, j.Test}, o.subject.MatchString)
+				return slices.ContainsFunc([]string{s.name, j.Package, j.Test, j.String()}, o.subject.MatchString)
 			})
 		}
 		selected = append(selected, w)

@@ -103,11 +103,12 @@ func TestSubjectSelects(t *testing.T) {
 		"integration/e2e/hosts/x_test.go": "package p\nfunc TestBackupHost(t *testing.T) {}\nfunc TestShards(t *testing.T) {}",
 	})
 	for subject, want := range map[string]string{
-		"backup":    "backup TestCatalog, integration/e2e/hosts TestBackupHost, backup TestCatalog (race)",
-		"^hosts$":   "integration/e2e/hosts TestBackupHost, integration/e2e/hosts TestShards",
-		"race":      "backup TestCatalog (race)",
-		"testshard": "integration/e2e/hosts TestShards",
-		"typo":      "the subject matches no package or test",
+		"backup":           "backup TestCatalog, integration/e2e/hosts TestBackupHost, backup TestCatalog (race)",
+		"^hosts$":          "integration/e2e/hosts TestBackupHost, integration/e2e/hosts TestShards",
+		"race":             "backup TestCatalog (race)",
+		"testshard":        "integration/e2e/hosts TestShards",
+		"hosts TestBackup": "integration/e2e/hosts TestBackupHost",
+		"typo":             "the subject matches no package or test",
 	} {
 		o, err := parseFlags([]string{"-tier=full", "-subject=" + subject})
 		if err != nil {
