@@ -93,15 +93,26 @@ func (x *executor) runAll(ctx context.Context, all []work, t tier.Tier) {
 	background.Wait()
 }
 
-func (x *executor) runSlice(ctx context.Context, slice []work) {
-	x.printf("The slice of the full tier for %s:\n", x.revision)
-	for i, w := range slice {
-		slice[i].stage.name += " (slice)"
+// runSlice gives each stage a limited time, so that the duration of CI does not depend on what a commit chooses.
+// A test that takes longer has no result.
+func (x *executor) runSlice(ctx context.Context, slice []work, limit time.Duration) {
+	for _, w := range slice {
+		if len(w.jobs) == 0 || ctx.Err() != nil {
+			continue
+		}
+		w.stage.name += " (slice)"
+		began := time.Now()
+		limited, cancel := context.WithTimeout(ctx, limit)
+		x.runStage(limited, w, tier.Full)
+		cancel()
 		for _, j := range w.jobs {
-			x.printf("  %s\n", j)
+			if r, found := x.resultSince(j, began); found {
+				x.printf("  %s: %s\n", r.Outcome, j)
+			} else {
+				x.printf("  no result within %v: %s\n", limit, j)
+			}
 		}
 	}
-	x.runAll(ctx, slice, tier.Full)
 }
 
 func (x *executor) runStage(ctx context.Context, w work, t tier.Tier) {
@@ -160,15 +171,20 @@ func (x *executor) reportProgress(ctx context.Context, w work, began time.Time) 
 
 // count counts the results that the jobs have had since a time.
 func (x *executor) count(w work, since time.Time) counts {
-	x.mu.Lock()
-	defer x.mu.Unlock()
 	c := counts{}
 	for _, j := range w.jobs {
-		if r, found := x.results[j]; found && !r.Time.Before(since) {
+		if r, found := x.resultSince(j, since); found {
 			c[r.Outcome]++
 		}
 	}
 	return c
+}
+
+func (x *executor) resultSince(j job, since time.Time) (r result, found bool) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	r, found = x.results[j]
+	return r, found && !r.Time.Before(since)
 }
 
 // prepare builds what a stage needs, once per run. In the quick tier, the tests build a binary of their own
@@ -220,7 +236,9 @@ func (x *executor) runCommand(ctx context.Context, w work, t tier.Tier) {
 		err = cmd.Start()
 	}
 	if err != nil {
-		x.fail(fmt.Errorf("the stage %s did not run: %w", w.stage.name, err))
+		if ctx.Err() == nil {
+			x.fail(fmt.Errorf("the stage %s did not run: %w", w.stage.name, err))
+		}
 		return
 	}
 	for lines := bufio.NewReader(events); err == nil; {

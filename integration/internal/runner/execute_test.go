@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/vedette-ha/vedette/internal/testsupport/hang"
 	"github.com/vedette-ha/vedette/internal/testsupport/skip"
@@ -36,7 +37,7 @@ func runModule(t *testing.T, o options) (output string, h history, err error) {
 	t.Helper()
 	o.results = "bin/results"
 	var out strings.Builder
-	err = run(t.Context(), o, []stage{{name: "all", packages: (*sourcePackage).isInMainModule, timeout: hang.Timeout}}, &out)
+	err = run(t.Context(), o, []stage{{name: "all", packages: (*sourcePackage).isInMainModule, timeout: hang.Timeout, slice: 1}}, &out)
 	l, openErr := openLedger(o.results)
 	if openErr != nil {
 		t.Fatal(openErr)
@@ -107,6 +108,7 @@ func TestStrictRunNeedsItsDependencies(t *testing.T) {
 // commitAll commits the working directory, and returns the new revision.
 func commitAll(t *testing.T) string {
 	t.Helper()
+	skip.WithoutProgram(t, "git")
 	const script = "git init -q; echo /bin > .gitignore; git add -A; git -c user.name=test -c user.email=test@example.com commit -qm test"
 	if out, err := exec.Command("sh", "-ec", script).CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
@@ -115,7 +117,6 @@ func commitAll(t *testing.T) string {
 }
 
 func TestResumeAndReport(t *testing.T) {
-	skip.WithoutProgram(t, "git")
 	enterModule(t, map[string]string{"p": `
 		func TestPasses(t *testing.T) {}
 		func TestNeedsFix(t *testing.T) { if _, err := os.Stat("fix"); err != nil { t.Fatal(err) } }
@@ -145,6 +146,23 @@ func TestResumeAndReport(t *testing.T) {
 
 	if _, _, err := runModule(t, options{resume: true, since: "nonsense"}); err == nil {
 		t.Error("an unknown commit was accepted")
+	}
+}
+
+// The slice fails the run like any other test, but running out of its time does not.
+func TestSlice(t *testing.T) {
+	enterModule(t, map[string]string{"p": `
+		func TestQuick(t *testing.T) {}
+		func TestFull(t *testing.T) {
+			if os.Getenv("VEDETTE_TEST_TIER") != "full" { t.Skip("omitted (higher tier): full") }
+			t.Fail()
+		}`})
+	commitAll(t)
+	if out, _, err := runModule(t, options{tier: tier.CI, slice: time.Nanosecond}); err != nil || !strings.Contains(out, "no result within 1ns: p TestFull") {
+		t.Errorf("without time: %v:\n%s", err, out)
+	}
+	if out, _, err := runModule(t, options{tier: tier.CI, slice: hang.Timeout}); err == nil || !strings.Contains(out, "failed: p TestFull") {
+		t.Errorf("with time: %v:\n%s", err, out)
 	}
 }
 

@@ -17,6 +17,7 @@ import (
 	"regexp"
 	"strings"
 	"syscall"
+	"time"
 
 	"github.com/vedette-ha/vedette/internal/testsupport/tier"
 )
@@ -27,7 +28,7 @@ type options struct {
 	subject *regexp.Regexp // nil selects all tests
 	resume  bool
 	since   string
-	slice   bool
+	slice   time.Duration // for each stage; 0 runs no slice
 	strict  bool
 	report  bool
 	results string
@@ -53,7 +54,7 @@ func parseFlags(args []string) (o options, err error) {
 	subject := flags.String("subject", "", "select the tests whose stage, package or name matches this regular expression, ignoring case")
 	flags.BoolVar(&o.resume, "resume", false, "omit the tests that have passed on the current source")
 	flags.StringVar(&o.since, "since", "", "with -resume, also omit those that have passed at this commit or a later one")
-	flags.BoolVar(&o.slice, "slice", false, "afterward, run a part of the full tier that the commit chooses")
+	flags.DurationVar(&o.slice, "slice", 0, "afterward, run a part of the full tier that the commit chooses, for at most this time per stage")
 	flags.BoolVar(&o.strict, "strict", false, "fail if a dependency that can be installed is missing")
 	flags.BoolVar(&o.report, "report", false, "run nothing, and print the recorded results")
 	flags.StringVar(&o.results, "results", "bin/test-results", "directory of the results and logs")
@@ -114,13 +115,13 @@ func run(ctx context.Context, o options, stages []stage, out io.Writer) error {
 		x.printf("%d of %d tests are left to run at %s.\n", countJobs(todo), countJobs(selected), current)
 	}
 	x.runAll(ctx, todo, o.tier)
-	if o.slice && ctx.Err() == nil {
+	if o.slice > 0 && ctx.Err() == nil {
 		o.tier = tier.Full // the executor has its own copy
 		full, err := selectWork(packages, stages, o)
 		if err != nil {
 			return err
 		}
-		x.runSlice(ctx, sliceOf(pendingWork(full, ledger.history(), trusted, tier.Full), current))
+		x.runSlice(ctx, sliceOf(pendingWork(full, ledger.history(), trusted, tier.Full), current), o.slice)
 	}
 	return x.conclude(ctx, selected, trusted)
 }

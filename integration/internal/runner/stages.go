@@ -104,7 +104,7 @@ func fullStages() []stage {
 		raceStage("race-rest", tier.Full, func(p *sourcePackage) bool { return p.mayRace() && !p.racesInCI() }, 5),
 		{
 			name: "io-threads", variant: "I/O threads", tier: tier.Full, packages: in("server"), except: `CostGrows`,
-			env: []string{"VEDETTE_TEST_IO_THREADS=random"}, shortTests: true, timeout: time.Hour, slice: 50,
+			env: []string{"VEDETTE_TEST_IO_THREADS=random"}, shortTests: true, timeout: time.Hour, slice: 10,
 		},
 		{
 			name: "arm64", variant: "arm64", tier: tier.Full, packages: (*sourcePackage).dependsOnTheCPU,
