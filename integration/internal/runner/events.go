@@ -20,7 +20,7 @@ type event struct {
 type collector struct {
 	variant string
 	// finished receives each result, without revision and time, and the test's output.
-	finished func(r result, output string)
+	finished func(r result, output transcript)
 	// say receives the output that belongs to no test, such as compiler errors and each package's verdict.
 	say func(text string)
 
@@ -40,12 +40,13 @@ type testRun struct {
 	output      []event
 	omitted     []skip.Reason
 	explained   map[string]bool // the tests and subtests that have logged a reason
+	succeeded   map[string]bool // those that have passed, or skipped with a reason
 	unexplained bool            // one has skipped without a reason
 	waiting     bool            // in t.Parallel
 	hasEnded    bool
 }
 
-func newCollector(w work, finished func(result, string), say func(string)) *collector {
+func newCollector(w work, finished func(result, transcript), say func(string)) *collector {
 	c := &collector{variant: w.stage.variant, finished: finished, say: say, packages: map[string]*packageRun{}}
 	for _, j := range w.jobs {
 		if c.packages[j.Package] == nil {
@@ -85,7 +86,7 @@ func (c *collector) addToTest(dir string, e event) {
 	name, _, isSubtest := strings.Cut(e.Test, "/")
 	t := p.tests[name]
 	if t == nil {
-		t = &testRun{explained: map[string]bool{}}
+		t = &testRun{explained: map[string]bool{}, succeeded: map[string]bool{}}
 		p.tests[name] = t
 	}
 	t.add(e, isSubtest)
@@ -98,7 +99,7 @@ func (c *collector) addToTest(dir string, e event) {
 	}
 	t.hasEnded = true
 	p.hasFailed = p.hasFailed || outcome == failed
-	c.finished(result{job: job{c.variant, dir, name}, Outcome: outcome, Seconds: e.Elapsed, Omitted: t.omitted}, t.text())
+	c.finished(result{job: job{c.variant, dir, name}, Outcome: outcome, Seconds: e.Elapsed, Omitted: t.omitted}, t.transcript())
 	t.output = nil
 }
 
@@ -118,27 +119,37 @@ func (t *testRun) add(e event, isSubtest bool) {
 		t.waiting = e.Action == "pause" && !isSubtest
 	case "skip":
 		rejectsInput := isSubtest && strings.HasPrefix(e.Test, "Fuzz")
-		if !t.explained[e.Test] && !rejectsInput {
+		if t.explained[e.Test] || rejectsInput {
+			t.succeeded[e.Test] = true
+		} else {
 			t.unexplained = true
-			t.output = append(t.output, event{Output: "--- FAIL: " + e.Test + " has skipped without a reason; use package internal/testsupport/skip or tier\n"})
+			t.fail(e.Test, "has skipped without a reason; use package internal/testsupport/skip or tier")
 		}
-	case "fail":
-		t.moveToEnd(e.Test)
+	case "pass":
+		t.succeeded[e.Test] = true
 	}
 }
 
-// moveToEnd puts the output of a failed subtest behind that of the others, where a reader looks first.
-func (t *testRun) moveToEnd(test string) {
-	own := slices.DeleteFunc(slices.Clone(t.output), func(e event) bool { return e.Test != test })
-	t.output = append(slices.DeleteFunc(t.output, func(e event) bool { return e.Test == test }), own...)
+// transcript is the output of a test.
+type transcript struct {
+	whole    string
+	failures string // without that of the subtests that have passed or were skipped
 }
 
-func (t *testRun) text() string {
-	var text strings.Builder
+func (t *testRun) transcript() transcript {
+	var whole, failures strings.Builder
 	for _, e := range t.output {
-		text.WriteString(e.Output)
+		whole.WriteString(e.Output)
+		if !t.succeeded[e.Test] {
+			failures.WriteString(e.Output)
+		}
 	}
-	return text.String()
+	return transcript{whole.String(), failures.String()}
+}
+
+// fail adds a line that says why the test counts as failed.
+func (t *testRun) fail(test, reason string) {
+	t.output = append(t.output, event{Output: "--- FAIL: " + test + " " + reason + "\n"})
 }
 
 // endPackage fails the jobs that lack a result because of a crash, a timeout or an early exit. If a test is
@@ -150,7 +161,8 @@ func (c *collector) endPackage(p *packageRun, hasFailed bool) {
 		if t := p.tests[j.Test]; t != nil && !t.hasEnded && !t.waiting {
 			t.hasEnded = true
 			p.hasFailed = true
-			c.finished(result{job: j, Outcome: failed}, t.text()+"--- FAIL: "+j.Test+" was running when its process ended\n")
+			t.fail(j.Test, "was running when its process ended")
+			c.finished(result{job: j, Outcome: failed}, t.transcript())
 		}
 	}
 	if p.hasFailed {
@@ -158,7 +170,7 @@ func (c *collector) endPackage(p *packageRun, hasFailed bool) {
 	}
 	for _, j := range p.jobs {
 		if t := p.tests[j.Test]; hasFailed || t == nil || !t.hasEnded {
-			c.finished(result{job: j, Outcome: failed}, "")
+			c.finished(result{job: j, Outcome: failed}, transcript{})
 		}
 	}
 }

@@ -38,11 +38,12 @@ type executor struct {
 	building sync.Mutex       // held while make runs; guards built
 	built    map[string]error // by target
 
-	mu      sync.Mutex // guards the fields below
-	out     io.Writer
-	results map[job]result // of this run
-	timings []timing
-	errs    []error // of anything but a test
+	mu       sync.Mutex // guards the fields below
+	out      io.Writer
+	results  map[job]result // of this run
+	excerpts map[job]string // of the failed tests' output
+	timings  []timing
+	errs     []error // of anything but a test
 }
 
 // timing is a row of the final table.
@@ -54,7 +55,10 @@ type timing struct {
 
 func newExecutor(o options, l *ledger, current revision, out io.Writer) (*executor, error) {
 	root, err := os.Getwd()
-	return &executor{options: o, root: root, ledger: l, revision: current, out: out, built: map[string]error{}, results: map[job]result{}}, err
+	return &executor{
+		options: o, root: root, ledger: l, revision: current, out: out,
+		built: map[string]error{}, results: map[job]result{}, excerpts: map[job]string{},
+	}, err
 }
 
 func (x *executor) printf(format string, args ...any) {
@@ -122,7 +126,7 @@ func (x *executor) runStage(ctx context.Context, w work, t tier.Tier) {
 	s := w.stage
 	if _, err := exec.LookPath(s.program); s.program != "" && err != nil {
 		for _, j := range w.jobs {
-			x.record(result{job: j, Outcome: skipped, Omitted: []skip.Reason{{Kind: skip.KindMissing, Detail: s.program}}}, "")
+			x.record(result{job: j, Outcome: skipped, Omitted: []skip.Reason{{Kind: skip.KindMissing, Detail: s.program}}}, transcript{})
 		}
 		return
 	}
@@ -223,7 +227,7 @@ func (x *executor) build(ctx context.Context, target string) error {
 // runCommand runs the work's tests with one command.
 func (x *executor) runCommand(ctx context.Context, w work, t tier.Tier) {
 	hasFailed := false
-	c := newCollector(w, func(r result, output string) {
+	c := newCollector(w, func(r result, output transcript) {
 		if ctx.Err() == nil { // an interruption is no result
 			hasFailed = hasFailed || r.Outcome == failed
 			x.record(r, output)
@@ -319,20 +323,23 @@ func (w work) goArguments(testArgs []string) []string {
 	return slices.Concat(args, []string{"-args"}, testArgs)
 }
 
-func (x *executor) record(r result, output string) {
+func (x *executor) record(r result, output transcript) {
 	r.Revision = x.revision
 	r.Time = time.Now()
-	if err := x.ledger.record(r, output); err != nil {
+	if err := x.ledger.record(r, output.whole); err != nil {
 		x.fail(fmt.Errorf("record the result of %v: %w", r.job, err))
 	}
 	if r.Outcome == failed {
-		lines := slices.Collect(strings.Lines(output))
+		lines := slices.Collect(strings.Lines(output.failures))
 		if hidden := len(lines) - shownLines; hidden > 0 {
-			lines = append([]string{fmt.Sprintf("[%d earlier lines are in %s]\n", hidden, x.ledger.logPath(r))}, lines[hidden:]...)
+			lines = append([]string{fmt.Sprintf("[%d earlier lines are omitted; the whole output is in %s]\n", hidden, x.ledger.logPath(r))}, lines[hidden:]...)
 		}
 		x.printf("%s", strings.Join(lines, ""))
 	}
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	x.results[r.job] = r
+	if r.Outcome == failed {
+		x.excerpts[r.job] = excerpt(output.failures)
+	}
 }

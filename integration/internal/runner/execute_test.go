@@ -49,7 +49,10 @@ func TestOutcomes(t *testing.T) {
 	enterModule(t, map[string]string{
 		"plain": `
 			func TestPasses(t *testing.T) { t.Log("the log of a passing test") }
-			func TestFails(t *testing.T) { t.Error("the log of a failing test") }
+			func TestFails(t *testing.T) {
+				t.Run("bad", func(t *testing.T) { t.Error("the log of a failing test") })
+				t.Run("good", func(t *testing.T) { t.Log("the log of a passing test") })
+			}
 			func TestExplains(t *testing.T) { t.Skip("omitted (missing dependency): jq") }
 			func TestSkips(t *testing.T) { t.Skip("needs -some-flag") }
 			func TestSubtestSkips(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"text/tabwriter"
@@ -53,7 +53,7 @@ func (x *executor) conclude(ctx context.Context, selected []work, trusted revisi
 	for _, r := range sorted {
 		total[r.Outcome]++
 		if r.Outcome == failed {
-			failures = append(failures, r.String()+"\n"+x.ledger.excerpt(r))
+			failures = append(failures, fmt.Sprintf("%s\n%s    log: %s", r.job, x.excerpts[r.job], x.ledger.logPath(r)))
 		} else if h.hasFailedAt(r.job, r.Revision) {
 			flaky = append(flaky, r.String())
 		}
@@ -160,22 +160,26 @@ func describeRevisions(results []result) string {
 	return strings.Join(parts, ", ")
 }
 
-// excerpt returns the lines of a failed test's log that most likely say why. The output of later stages would
-// bury them.
-func (l *ledger) excerpt(r result) string {
+// excerpt returns the lines of a failed test's output that most likely say why, for the summary. The output of
+// later stages buries them.
+func excerpt(output string) string {
 	const (
-		lineCount = 8
+		lineCount = 10
 		lineWidth = 300
 	)
-	log, _ := os.ReadFile(l.logPath(r))
-	if len(log) == 0 {
-		return "      its package did not build, or its process failed outside any test"
+	if output == "" {
+		return "      its package did not build, or its process failed outside any test\n"
 	}
-	text, _, _ := strings.Cut(string(log), ": the journal of ") // the host tests end with those
-	lines := slices.Collect(strings.Lines(text))
-	var excerpt strings.Builder
+	// The logs of the test's processes and hosts follow the reason.
+	if at := processLogs.FindStringIndex(output); at != nil {
+		output = output[:at[0]]
+	}
+	lines := slices.Collect(strings.Lines(output))
+	var text strings.Builder
 	for _, line := range lines[max(len(lines)-lineCount, 0):] {
-		fmt.Fprintf(&excerpt, "      %.*s\n", lineWidth, strings.TrimSpace(line))
+		fmt.Fprintf(&text, "      %.*s\n", lineWidth, strings.TrimSpace(line))
 	}
-	return excerpt.String() + "    log: " + l.logPath(r)
+	return text.String()
 }
+
+var processLogs = regexp.MustCompile(`(?m)^.*: (the journal|output) of `)
