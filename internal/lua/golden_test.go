@@ -4,6 +4,7 @@ import (
 	"flag"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -88,7 +89,7 @@ func TestResultsMatchRedis(t *testing.T) {
 				}
 				out.WriteString(want + "\n")
 				ours = false
-				if got := eval(t, whole); got != want {
+				if got := eval(t, whole); portable(got) != portable(want) {
 					t.Errorf("%s\n got %s\nwant %s", whole, got, want)
 				}
 			}
@@ -135,4 +136,14 @@ func newSandbox(limits Limits) *State {
 	s.Globals().SetMetatable(meta)
 	s.Globals().SetReadOnly(true)
 	return s
+}
+
+// portable removes from a result what depends on the CPU. The recordings are from amd64, where an invalid
+// operation such as 0/0 yields a NaN with the sign bit set. On arm64, it is clear.
+func portable(result string) string {
+	if runtime.GOARCH == "amd64" {
+		return result
+	}
+	const negativeInMessagePack, positiveInMessagePack = `\203\255\248`, `\203\127\248`
+	return strings.NewReplacer("-nan", "nan", "-NAN", "NAN", negativeInMessagePack, positiveInMessagePack).Replace(result)
 }

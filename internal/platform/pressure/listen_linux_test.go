@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 	"time"
+	"unsafe"
 
 	"golang.org/x/sys/unix"
 
@@ -21,8 +22,12 @@ func TestOwnAcceptQueueOverflows(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer unix.Close(fd)
-	if _, err := unix.GetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_MEMINFO); err != nil {
-		skip.Unsupported(t, "this kernel lacks SO_MEMINFO")
+	var counters [unix.SK_MEMINFO_VARS]uint32
+	size := uint32(unsafe.Sizeof(counters))
+	_, _, errno := unix.Syscall6(unix.SYS_GETSOCKOPT, uintptr(fd), unix.SOL_SOCKET, unix.SO_MEMINFO,
+		uintptr(unsafe.Pointer(&counters)), uintptr(unsafe.Pointer(&size)), 0)
+	if errno != 0 || uintptr(size) < unsafe.Sizeof(counters) { // qemu-user passes on only the first counter
+		skip.Unsupported(t, "this kernel or emulator lacks SO_MEMINFO")
 	}
 	addr, _ := unix.Getsockname(fd)
 	root := os.DirFS("/")
