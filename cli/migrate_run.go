@@ -126,7 +126,7 @@ func driverCommand(std Streams, c cli.Command, act func(*cli.Context, *importer.
 			return err
 		}
 		settings.reloadCredentials(&a)
-		d.Target = admin.Open(a)
+		d.Target, d.ElectionWait = admin.Open(a), c.Duration("deadline")
 		defer d.Target.Close()
 		switch err = d.Resolve(c.Context); {
 		case c.Bool("force") && !errors.As(err, new(admin.AmbiguousError)):
@@ -352,8 +352,8 @@ func importOnResume(c *cli.Context, std Streams, d *importer.Driver, s *importer
 		err = applyImports(c, std, d, v, options)
 	}
 	if err == nil {
-		_, err = d.Update(c.Context, func(s *importer.State) error {
-			if s.Imported = append(s.Imported, options...); slices.Contains(options, "import-users") {
+		err = d.Submit(c.Context, func(s *importer.State) error {
+			if s.Imported = append(s.Imported, pendingImports(c, s)...); slices.Contains(options, "import-users") {
 				s.Users = v.Baseline
 			}
 			return nil
@@ -413,21 +413,30 @@ func migrateTo(c *cli.Context, std Streams, d *importer.Driver, goal importer.Go
 	if err != nil {
 		return withTargetAuthHint(err)
 	}
-	if _, err := d.Update(c.Context, func(s *importer.State) error {
+	var asked *importer.State // the last proposal, which may have been committed even if it failed
+	err = d.Submit(c.Context, func(s *importer.State) error {
 		s.Ignore = slices.DeleteFunc(s.Ignore, func(addr string) bool { return slices.Contains(back, addr) })
 		d.NoteForced(s)
-		return s.Ask(request)
-	}); err != nil {
+		err := s.Ask(request)
+		if err == nil {
+			asked = s
+		}
 		return err
-	}
-	report := migrationReporter(d)
-	s, err = d.Run(c.Context, false, func(s *importer.State) bool {
-		report(s)
-		return s == nil || s.Reached(goal) || s.Refusal != "" || s.Goal != goal && s.Goal != ""
 	})
+	if asked == nil {
+		return err
+	} else if err == nil || errors.Is(err, importer.ErrNoMigration) { // a driver may have executed an earlier proposal
+		report := migrationReporter(d)
+		s, err = d.Run(c.Context, false, func(s *importer.State) bool {
+			report(s)
+			return s == nil || s.Reached(goal) || s.Refusal != "" || s.Goal != goal && s.Goal != ""
+		})
+	}
 	switch {
 	case errors.Is(err, context.Canceled):
 		return fmt.Errorf("interrupted, but the %s is still requested, and vedette migrate run performs it: run the same command to resume", goal)
+	case err != nil && asked.Goal == goal && d.MayBePending(c.Context, asked):
+		return fmt.Errorf("%w. The %s may still be requested, in which case vedette migrate run performs it: see vedette migrate status", err, goal)
 	case err != nil:
 		return err
 	case s != nil && s.Refusal != "" && !s.Reached(goal):

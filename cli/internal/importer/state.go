@@ -201,6 +201,8 @@ func (s *State) Ask(r Request) error {
 type Store struct {
 	Target *admin.Deployment
 	Name   string // of the master
+	// ElectionWait limits how long a command repeats its first change without a majority. 0 selects the default.
+	ElectionWait time.Duration
 }
 
 // ErrNoMigration means that there is no record.
@@ -262,7 +264,16 @@ func (st Store) Save(ctx context.Context, s *State) error {
 
 // Begin records a new migration, and waits until Load returns it.
 func (st Store) Begin(ctx context.Context, s *State) error {
-	if err := st.Save(ctx, s); err != nil {
+	err := st.acrossElection(ctx, func() error {
+		err := st.Save(ctx, s)
+		if hasPrefix(err, "CONFLICT") { // an earlier attempt may have been committed
+			if now, unknown := st.Update(ctx, unchanged); unknown != nil || now.ID == s.ID {
+				return unknown
+			}
+		}
+		return err
+	})
+	if err != nil {
 		return err
 	}
 	return await(ctx, 5*time.Millisecond, func() (bool, error) { now, _ := st.Load(ctx); return now != nil, nil })
@@ -270,13 +281,41 @@ func (st Store) Begin(ctx context.Context, s *State) error {
 
 // DiscardVerification makes the driver compare both sides again, if the target is following.
 func (st Store) DiscardVerification(ctx context.Context) error {
-	_, err := st.Update(ctx, func(s *State) error {
+	return st.Submit(ctx, func(s *State) error {
 		if s.Phase == cutover.Following && s.Goal == "" {
 			s.Verified, s.SkipVerify = nil, false
 		}
 		return nil
 	})
-	return err
+}
+
+// Submit is [Store.Update] for a command that is not yet the driver, and so has no other retry loop. It outlasts a Raft
+// election. change must be idempotent, because a proposal that failed with NOQUORUM may have been committed.
+func (st Store) Submit(ctx context.Context, change func(*State) error) error {
+	return st.acrossElection(ctx, func() error { _, err := st.Update(ctx, change); return err })
+}
+
+// acrossElection repeats propose while it fails with NOQUORUM, for a limited time.
+func (st Store) acrossElection(ctx context.Context, propose func() error) error {
+	for end := time.Now().Add(cmp.Or(st.ElectionWait, cutover.PauseDeadline)); ; {
+		if err := propose(); !hasPrefix(err, "NOQUORUM") || time.Now().After(end) {
+			return err
+		} else if !sleep(ctx, pollInterval) {
+			return ctx.Err()
+		}
+	}
+}
+
+// MayBePending reports whether a driver may still execute a request whose command has failed. asked is the state
+// that the command proposed.
+func (st Store) MayBePending(ctx context.Context, asked *State) bool {
+	ctx, cancel := context.WithTimeout(ctx, briefTimeout)
+	defer cancel()
+	s, err := st.Load(ctx)
+	if err != nil || s == nil {
+		return err != nil
+	}
+	return s.Requests < asked.Requests || s.Goal == asked.Goal && s.Refusal == "" // a proposal can be committed late
 }
 
 // Update applies change to the current state and commits it. An error from change prevents that.

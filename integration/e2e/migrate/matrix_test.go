@@ -7,7 +7,6 @@ import (
 	"io"
 	"maps"
 	"math/rand/v2"
-	"net"
 	"regexp"
 	"slices"
 	"strconv"
@@ -100,7 +99,8 @@ func TestLongFaultInEachPhase(t *testing.T) {
 	if strings.Contains(flag.Lookup("test.run").Value.String(), "/") {
 		cases = faultCases()
 	} else if tier.Includes(t, tier.Full) {
-		cases = append(cases, coveringSample(harness.Seed(t))...)
+		sample := coveringSample(harness.Seed(t))
+		cases = append(cases, slices.DeleteFunc(sample, func(c faultCase) bool { return slices.Contains(cases, c) })...)
 	}
 	for _, c := range cases {
 		t.Run(c.String(), func(t *testing.T) { startScene(t, c.kind).suffer(c.phase, c.fault, faults(c.kind)[c.fault]) })
@@ -223,32 +223,21 @@ func (s *scene) permit(rules string) {
 // tap forwards connections to a sentinel. Once that has committed the phase, the tap closes reached, and holds the
 // reply until resume is closed.
 func tap(t *testing.T, sentinel string, phase cutover.Phase) (addr string, reached, resume chan struct{}) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	harness.Must(t, err)
-	t.Cleanup(func() { l.Close() })
 	reached, resume = make(chan struct{}), make(chan struct{})
 	hold := sync.OnceFunc(func() { close(reached); <-resume })
-	forward := func(to, from net.Conn, see func([]byte)) {
-		defer to.Close()
-		_, _ = io.Copy(to, io.TeeReader(from, observer(see)))
-	}
-	go func() {
-		for near, err := l.Accept(); err == nil; near, err = l.Accept() {
-			far, err := net.Dial("tcp", sentinel)
-			if err != nil {
-				near.Close()
-				continue
-			}
-			var proposed atomic.Bool
-			go forward(far, near, func(b []byte) { proposed.CompareAndSwap(false, bytes.Contains(b, []byte(`"phase":"`+phase+`"`))) })
-			go forward(near, far, func(b []byte) {
-				if proposed.Swap(false) && bytes.HasPrefix(b, []byte("+OK")) {
-					hold()
-				}
-			})
+	return intercept(t, sentinel, func(near, far io.Writer) (request, reply func([]byte)) {
+		var proposed atomic.Bool
+		request = func(b []byte) {
+			proposed.CompareAndSwap(false, bytes.Contains(b, []byte(`"phase":"`+phase+`"`)))
+			_, _ = far.Write(b)
 		}
-	}()
-	return l.Addr().String(), reached, resume
+		return request, func(b []byte) {
+			if proposed.Swap(false) && bytes.HasPrefix(b, []byte("+OK")) {
+				hold()
+			}
+			_, _ = near.Write(b)
+		}
+	}), reached, resume
 }
 
 type observer func([]byte)
