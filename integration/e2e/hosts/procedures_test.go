@@ -87,7 +87,7 @@ func failOverAndPause(t *testing.T, f *hosts.Fleet) {
 	f.Run("vedette pause mymaster")
 	f.Fails("vedette restart --yes --wait 1s", `finding "paused"`, "Nothing was restarted")
 	f.Eventually(func() error {
-		out, _ := f.Try("VEDETTE_PROFILE= vedette status --profile vedette-deploy/profile --json | grep -o '\"vedette resume .*\"'")
+		out, _ := f.Try("VEDETTE_PROFILE= vedette status --profile vedette-deploy/profile --json | grep -o -m 1 '\"vedette resume .*\"'")
 		if out == "" {
 			return fmt.Errorf("status does not advise to resume")
 		}
