@@ -42,6 +42,7 @@ type testRun struct {
 	explained   map[string]bool // the tests and subtests that have logged a reason
 	succeeded   map[string]bool // those that have passed, or skipped with a reason
 	unexplained bool            // one has skipped without a reason
+	hasFailed   bool            // one has failed
 	waiting     bool            // in t.Parallel
 	hasEnded    bool
 }
@@ -127,6 +128,8 @@ func (t *testRun) add(e event, isSubtest bool) {
 		}
 	case "pass":
 		t.succeeded[e.Test] = true
+	case "fail":
+		t.hasFailed = true
 	}
 }
 
@@ -171,6 +174,18 @@ func (c *collector) endPackage(p *packageRun, hasFailed bool) {
 	for _, j := range p.jobs {
 		if t := p.tests[j.Test]; hasFailed || t == nil || !t.hasEnded {
 			c.finished(result{job: j, Outcome: failed}, transcript{})
+		}
+	}
+}
+
+// endFailingTests fails the running tests of which a subtest has failed. It is called on an interruption.
+func (c *collector) endFailingTests() {
+	for _, p := range c.packages {
+		for _, j := range p.jobs {
+			if t := p.tests[j.Test]; t != nil && !t.hasEnded && (t.hasFailed || t.unexplained) {
+				t.hasEnded = true
+				c.finished(result{job: j, Outcome: failed}, t.transcript())
+			}
 		}
 	}
 }

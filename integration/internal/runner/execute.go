@@ -98,7 +98,7 @@ func (x *executor) runAll(ctx context.Context, all []work, t tier.Tier) {
 }
 
 // runSlice gives each stage a limited time, so that the duration of CI does not depend on what a commit chooses.
-// A test that takes longer has no result.
+// A test that takes longer has no result, unless a subtest has already failed.
 func (x *executor) runSlice(ctx context.Context, slice []work, limit time.Duration) {
 	for _, w := range slice {
 		if len(w.jobs) == 0 || ctx.Err() != nil {
@@ -226,13 +226,19 @@ func (x *executor) build(ctx context.Context, target string) error {
 
 // runCommand runs the work's tests with one command.
 func (x *executor) runCommand(ctx context.Context, w work, t tier.Tier) {
-	hasFailed := false
+	hasFailed, interrupted := false, false
 	c := newCollector(w, func(r result, output transcript) {
-		if ctx.Err() == nil { // an interruption is no result
+		if !interrupted { // an interruption is no result
 			hasFailed = hasFailed || r.Outcome == failed
 			x.record(r, output)
 		}
 	}, func(text string) { x.printf("%s", text) })
+	checkInterruption := func() {
+		if ctx.Err() != nil && !interrupted {
+			c.endFailingTests()
+			interrupted = true
+		}
+	}
 
 	cmd := x.command(ctx, w, t)
 	events, err := cmd.StdoutPipe()
@@ -248,9 +254,11 @@ func (x *executor) runCommand(ctx context.Context, w work, t tier.Tier) {
 	for lines := bufio.NewReader(events); err == nil; {
 		var line []byte
 		line, err = lines.ReadBytes('\n')
+		checkInterruption()
 		c.add(line)
 	}
 	err = cmd.Wait()
+	checkInterruption()
 	c.end()
 	if err != nil && !hasFailed && ctx.Err() == nil {
 		x.fail(fmt.Errorf("the stage %s: %w", w.stage.name, err))
@@ -338,6 +346,9 @@ func (x *executor) record(r result, output transcript) {
 	}
 	x.mu.Lock()
 	defer x.mu.Unlock()
+	if r.Outcome != failed && x.results[r.job].Outcome == failed {
+		return // a pass in the slice does not make up for a failure in the same run
+	}
 	x.results[r.job] = r
 	if r.Outcome == failed {
 		x.excerpts[r.job] = excerpt(output.failures)

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -166,6 +167,59 @@ func TestSlice(t *testing.T) {
 	}
 	if out, _, err := runModule(t, options{tier: tier.CI, slice: hang.Timeout}); err == nil || !strings.Contains(out, "failed: p TestFull") {
 		t.Errorf("with time: %v:\n%s", err, out)
+	}
+}
+
+// The slice may choose a test that has just failed. That is no retry.
+func TestSliceDoesNotHideFailure(t *testing.T) {
+	enterModule(t, map[string]string{"p": `
+		func TestFlaky(t *testing.T) { if os.Getenv("VEDETTE_TEST_TIER") != "full" { t.Error("the first failure") } }`})
+	commitAll(t)
+	if out, _, err := runModule(t, options{tier: tier.CI, slice: hang.Timeout}); err == nil || !strings.Contains(out, "Failed:\n  p TestFlaky") {
+		t.Errorf("got %v:\n%s", err, out)
+	}
+}
+
+// cancelingWriter cancels a context when it receives a text.
+type cancelingWriter struct {
+	text   string
+	cancel func()
+}
+
+func (w cancelingWriter) Write(b []byte) (int, error) {
+	if strings.Contains(string(b), w.text) {
+		w.cancel()
+	}
+	return len(b), nil
+}
+
+// A subtest's failure counts although the time ends before its test. One that the interruption causes does not.
+func TestInterruptionKeepsEarlierFailure(t *testing.T) {
+	enterModule(t, nil)
+	const script = `#!/bin/sh
+		event() { echo '{"Package":"` + modulePath + `/p","Action":"'$1'","Test":"'$2'"}'; }
+		trap 'event fail TestLate/x; event fail TestLate; exit 1' INT
+		event run TestLate; event run TestEarly; event fail TestEarly/x
+		echo time is up
+		while :; do sleep 0.1; done`
+	if err := os.WriteFile("go", []byte(script), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("GO", "./go")
+	l, err := openLedger("results")
+	if err != nil {
+		t.Fatal(err)
+	}
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	x, err := newExecutor(options{}, l, "now", cancelingWriter{"time is up", cancel})
+	if err != nil {
+		t.Fatal(err)
+	}
+	early, late := job{Package: "p", Test: "TestEarly"}, job{Package: "p", Test: "TestLate"}
+	x.runCommand(ctx, work{jobs: []job{early, late}}, tier.Full)
+	if x.results[early].Outcome != failed || len(x.results) != 1 {
+		t.Errorf("the results are %v, want only a failure of %v", x.results, early)
 	}
 }
 

@@ -152,7 +152,8 @@ func TestWhatARunResumes(t *testing.T) {
 		{"a reduced run does not hide a failure", []result{pass, failure, reduced}, tier.Full, true},
 		{"uncommitted changes do not erase a pass", []result{pass, {Outcome: passed, Revision: "now+1"}}, tier.CI, false},
 		{"lacked a dependency", []result{{Outcome: skipped, Revision: "now", Omitted: omitting(skip.KindMissing, "jq")}}, tier.CI, true},
-		{"cannot run here", []result{{Outcome: skipped, Revision: "now", Omitted: omitting(skip.KindUnsupported, "x")}}, tier.CI, false},
+		{"was skipped without root", []result{{Outcome: skipped, Revision: "now", Omitted: omitting(skip.KindUnsupported, "root")}}, tier.CI, true},
+		{"has a check that cannot run here", []result{{Outcome: passed, Revision: "now", Omitted: omitting(skip.KindUnsupported, "x")}}, tier.CI, false},
 	} {
 		h := history{}
 		for _, r := range c.results {

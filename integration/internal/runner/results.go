@@ -44,7 +44,8 @@ func (r result) satisfies(t tier.Tier) bool {
 			needed, _ := tier.Parse(reason.Detail)
 			return needed <= t
 		}
-		return reason.Kind == skip.KindMissing // it may have been installed since
+		// A dependency may have been installed since, and a test that was skipped may now run as root.
+		return reason.Kind == skip.KindMissing || reason.Kind == skip.KindUnsupported && r.Outcome == skipped
 	})
 }
 
