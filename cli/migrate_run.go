@@ -3,6 +3,7 @@ package cli
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"maps"
@@ -394,7 +395,7 @@ func importChange(c *cli.Context, std Streams, d *importer.Driver, change desire
 func migrateTo(c *cli.Context, std Streams, d *importer.Driver, goal importer.Goal) error {
 	request := importer.Request{Goal: goal, Ignore: c.StringSlice("ignore"), SkipVerify: c.Bool("skip-verify"),
 		NoRollback: c.Bool("no-rollback"), WritesStopped: c.Bool("writes-stopped"), OverwriteSource: c.Bool("overwrite-source"),
-		DeadlineMS: c.Duration("deadline").Milliseconds()}
+		DeadlineMS: c.Duration("deadline").Milliseconds(), RequestID: rand.Text()}
 	var back []string
 	s, err := d.Load(c.Context)
 	d.Remember(s)

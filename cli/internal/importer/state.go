@@ -89,6 +89,8 @@ type Request struct {
 	WritesStopped   bool     `json:"writes_stopped,omitempty"`
 	OverwriteSource bool     `json:"overwrite_source,omitempty"`
 	DeadlineMS      int64    `json:"deadline_ms,omitempty"` // replaces those of the table
+	// RequestID lets a command recognize its own request after a proposal with an unknown outcome. It may be empty.
+	RequestID string `json:"request_id,omitempty"`
 }
 
 // Progress is what the driver last reported.
@@ -164,6 +166,8 @@ func (s *State) Ask(r Request) error {
 	}
 	switch {
 	case s.Reached(r.Goal):
+		return nil
+	case r.RequestID != "" && r.RequestID == s.RequestID: // a driver may have given it up since
 		return nil
 	case s.Goal == r.Goal:
 	case r.Goal == Finish && s.Phase == cutover.Reopening && slices.Contains(r.Ignore, s.Fence.Master):
