@@ -354,7 +354,8 @@ func importOnResume(c *cli.Context, std Streams, d *importer.Driver, s *importer
 	}
 	if err == nil {
 		err = d.Submit(c.Context, func(s *importer.State) error {
-			if s.Imported = append(s.Imported, pendingImports(c, s)...); slices.Contains(options, "import-users") {
+			s.Imported = append(s.Imported, pendingImports(c, s)...)
+			if slices.Contains(options, "import-users") {
 				s.Users = v.Baseline
 			}
 			return nil

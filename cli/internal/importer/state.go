@@ -319,7 +319,7 @@ func (st Store) MayBePending(ctx context.Context, asked *State) bool {
 	if err != nil || s == nil {
 		return err != nil
 	}
-	return s.Requests < asked.Requests || s.Goal == asked.Goal && s.Refusal == "" // a proposal can be committed late
+	return s.Requests < asked.Requests || (s.Goal == asked.Goal && s.Refusal == "") // a proposal can be committed late
 }
 
 // Update applies change to the current state and commits it. An error from change prevents that.

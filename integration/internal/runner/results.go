@@ -45,7 +45,7 @@ func (r result) satisfies(t tier.Tier) bool {
 			return needed <= t
 		}
 		// A dependency may have been installed since, and a test that was skipped may now run as root.
-		return reason.Kind == skip.KindMissing || reason.Kind == skip.KindUnsupported && r.Outcome == skipped
+		return reason.Kind == skip.KindMissing || (reason.Kind == skip.KindUnsupported && r.Outcome == skipped)
 	})
 }
 
