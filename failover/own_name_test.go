@@ -94,7 +94,7 @@ func TestViewIsIndependentOfOwnName(t *testing.T) {
 					if here != h.ownIP && h.m.names.SameAddr(serverAt(own), serverAt(here)) {
 						t.Errorf("a replica on another host may follow %s in place of %s", here, own)
 					}
-					if got := h.m.ForOtherHosts(own, here); got != h.ownIP {
+					if got := h.m.ForOtherHosts(serverAt(own), here); got != h.ownIP {
 						t.Errorf("other hosts are given %q, want %s", got, h.ownIP)
 					}
 				})
@@ -154,5 +154,25 @@ func TestSingleHostWithOwnName(t *testing.T) {
 		if !b.m.names.SameAddr(master, serverAt("127.0.1.1")) {
 			t.Errorf("with a peer at %s, a replica of 127.0.1.1 does not follow db1", tc.peer)
 		}
+	}
+}
+
+// A replica set on this host keeps its loopback addresses, although the sentinel also monitors a remote one.
+func TestOwnNameIsJudgedForEachSet(t *testing.T) {
+	b := newFixture(t, nil)
+	local, shared := serverAt("db1"), Addr{Host: "db1", Port: 6380}
+	form := formCommand("m", local)
+	form.Masters = append(form.Masters, formCommand("other", shared, addr2).Masters...)
+	b.commit(form)
+	b.step(Resolved{At: b.now, Host: "db1", IP: "127.0.1.1"})
+	b.step(LinkUp{At: b.now, Node: Node{Master: "other", Addr: addr2}, LocalIP: "10.0.0.1"})
+	if got := b.m.Shown(local).Host; got != "127.0.1.1" {
+		t.Errorf("the master of the local set is shown as %s", got)
+	}
+	if !b.m.names.SameAddr(local, serverAt("127.0.1.1")) {
+		t.Error("a replica of 127.0.1.1 does not follow the master of the local set")
+	}
+	if got := b.m.Shown(shared).Host; got != "10.0.0.1" {
+		t.Errorf("the master of the set with a remote replica is shown as %s", got)
 	}
 }

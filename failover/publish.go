@@ -38,7 +38,7 @@ func (m *Machine) withAddresses(text string) string {
 // with its IP address, unless announce-hostnames is set.
 func (m *Machine) Shown(a Addr) Addr { return m.names.Shown(a) }
 
-// ForOtherHosts returns the address to pass on in place of ip, which is the address of host here, or the local
+// ForOtherHosts returns the address to pass on in place of ip, which is what a resolves to here, or the local
 // address of a connection to it. They differ if this host resolves its own name to a loopback address. It returns
 // "" while the address is unknown.
-func (m *Machine) ForOtherHosts(host, ip string) string { return m.names.ForOtherHosts(host, ip) }
+func (m *Machine) ForOtherHosts(a Addr, ip string) string { return m.names.ForOtherHosts(a, ip) }

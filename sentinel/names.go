@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"net"
 
+	"github.com/vedette-ha/vedette/failover"
 	"github.com/vedette-ha/vedette/internal/client"
 	"github.com/vedette-ha/vedette/internal/resolver"
 	"github.com/vedette-ha/vedette/sentinel/link"
@@ -15,7 +16,7 @@ import (
 // may use loopback, and then yields the host's network address.
 func (lp *loop) localIPForOthers(l *link.Link) string {
 	host, _, _ := net.SplitHostPort(l.Address())
-	return lp.m.ForOtherHosts(host, l.LocalIP())
+	return lp.m.ForOtherHosts(failover.Addr{Host: host}, l.LocalIP()) // without a port, since it serves all sets
 }
 
 // expect tells the sentinel's resolver how to recognize the node.
@@ -47,7 +48,7 @@ func announceMembers(lp *loop, set string, only *nodeLinks) {
 			continue
 		}
 		if resolver.IsName(node.Addr.Host) {
-			ip := lp.m.ForOtherHosts(node.Addr.Host, lp.s.resolver.Last(node.Addr.Host))
+			ip := lp.m.ForOtherHosts(node.Addr, lp.s.resolver.Last(node.Addr.Host))
 			named = append(named, resolver.Member{Addr: node.Addr.String(), ID: n.parsedInfo.RunID, IP: ip})
 		}
 		if n.parsedInfo.Vedette && n.responsive && (only == nil || n == only) {

@@ -82,7 +82,7 @@ func (rs *ReplicaSet) onSingleHost(n *Server) bool {
 func (rs *ReplicaSet) hasPeerOnOtherHost() bool {
 	names := rs.mon.names
 	return slices.ContainsFunc(rs.PeerViews, func(s *PeerView) bool {
-		return !names.isLoopbackHere(s.Peer.Addr) && !names.sameHost(s.Peer.Addr.Host, rs.Agreed.Addr.Host)
+		return !names.isLoopbackHere(s.Peer.Addr) && !names.sameHost(s.Peer.Addr, rs.Agreed.Addr)
 	})
 }
 

@@ -26,6 +26,8 @@ type Hostnames struct {
 	serverLinkIP, peerLinkIP string
 	// nodeIPs holds distinct network addresses of nodes. Two suffice to show that there is another host.
 	nodeIPs []string
+	// sets has the replica set of each data server that is known by a name.
+	sets map[info.Addr]*ReplicaSet
 }
 
 // Resolved caches the IP address of a host name.
@@ -46,10 +48,39 @@ func (h *Hostnames) noteHost(host string) {
 	}
 }
 
-// knowsOtherHosts reports whether some node may be on another host. If none is, loopback addresses stay as they
-// are, since the servers may listen on no other.
-func (h *Hostnames) knowsOtherHosts() bool {
-	return slices.ContainsFunc(h.nodeIPs, func(ip string) bool { return !h.isOwnIP(ip) })
+// addServer records that a data server belongs to a replica set.
+func (h *Hostnames) addServer(a info.Addr, rs *ReplicaSet) {
+	h.noteHost(a.Host)
+	if topology.IsNetworkIP(a.Host) {
+		return
+	}
+	if h.sets == nil {
+		h.sets = make(map[info.Addr]*ReplicaSet)
+	}
+	h.sets[a] = rs
+}
+
+func (h *Hostnames) removeServer(a info.Addr, rs *ReplicaSet) {
+	if h.sets[a] == rs {
+		delete(h.sets, a)
+	}
+}
+
+// concernsOtherHosts reports whether a node on another host may need to reach a. For a data server, only the
+// nodes of its replica set count. If none may, a loopback address stays as it is, since the server may listen on
+// no other.
+func (h *Hostnames) concernsOtherHosts(a info.Addr) bool {
+	rs := h.sets[a]
+	if rs == nil {
+		return slices.ContainsFunc(h.nodeIPs, h.isOtherHost)
+	}
+	return slices.ContainsFunc(rs.Servers, func(n *Server) bool { return h.isOtherHost(n.ID.Addr.Host) }) ||
+		slices.ContainsFunc(rs.PeerViews, func(s *PeerView) bool { return h.isOtherHost(s.Peer.Addr.Host) })
+}
+
+func (h *Hostnames) isOtherHost(host string) bool {
+	ip := h.ip(host)
+	return topology.IsNetworkIP(ip) && !h.isOwnIP(ip)
 }
 
 // LinkUp records this host's address on a new link.
@@ -69,11 +100,11 @@ func (h *Hostnames) networkIP() string { return cmp.Or(h.serverLinkIP, h.peerLin
 
 func (h *Hostnames) isOwnIP(ip string) bool { return ip != "" && ip == h.networkIP() }
 
-// ForOtherHosts returns the address to pass on in place of ip, which is the address of host here, or the local
+// ForOtherHosts returns the address to pass on in place of ip, which is what a resolves to here, or the local
 // address of a connection to it. It returns "" if other hosts need this host's network address, and no link
 // has shown that yet.
-func (h *Hostnames) ForOtherHosts(host, ip string) string {
-	if isOwnName(host, ip) && h.knowsOtherHosts() {
+func (h *Hostnames) ForOtherHosts(a info.Addr, ip string) string {
+	if isOwnName(a.Host, ip) && h.concernsOtherHosts(a) {
 		return h.networkIP()
 	}
 	return ip
@@ -82,7 +113,7 @@ func (h *Hostnames) ForOtherHosts(host, ip string) string {
 // Shown returns the address to announce to clients and data servers.
 func (h *Hostnames) Shown(a info.Addr) info.Addr {
 	if ip, ok := h.ips[a.Host]; ok && !h.Announce {
-		a.Host = cmp.Or(h.ForOtherHosts(a.Host, ip), a.Host)
+		a.Host = cmp.Or(h.ForOtherHosts(a, ip), a.Host)
 	}
 	return a
 }
@@ -98,20 +129,22 @@ func (h *Hostnames) SameAddr(a, b info.Addr) bool {
 	if a == b {
 		return true
 	}
-	return a.Port == b.Port && !a.IsZero() && h.sameHost(a.Host, b.Host)
+	return a.Port == b.Port && !a.IsZero() && h.sameHost(a, b)
 }
 
-func (h *Hostnames) sameHost(a, b string) bool {
-	ipA, ipB := h.ip(a), h.ip(b)
-	switch {
-	case isOwnName(a, ipA) == isOwnName(b, ipB):
+func (h *Hostnames) sameHost(a, b info.Addr) bool {
+	ipA, ipB := h.ip(a.Host), h.ip(b.Host)
+	if isOwnName(a.Host, ipA) == isOwnName(b.Host, ipB) {
 		return ipA == ipB
-	case ipA == ipB: // this host's name, and the loopback address that it has only here
-		return !h.knowsOtherHosts()
-	case isOwnName(a, ipA):
-		return h.isOwnIP(ipB)
 	}
-	return h.isOwnIP(ipA)
+	named, otherIP := a, ipB
+	if isOwnName(b.Host, ipB) {
+		named, otherIP = b, ipA
+	}
+	if ipA == ipB { // this host's name, and the loopback address that it has only here
+		return !h.concernsOtherHosts(named)
+	}
+	return h.isOwnIP(otherIP)
 }
 
 // isLoopback reports whether a is a loopback address on every host, and so leads to a different server on each.

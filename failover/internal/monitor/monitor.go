@@ -79,6 +79,7 @@ func (mon *Monitor) Add(master *state.Master) *Watch {
 // Remove disconnects a replica set and stops scheduling it.
 func (mon *Monitor) Remove(w *Watch) {
 	for _, n := range w.Servers {
+		mon.names.removeServer(n.ID.Addr, w.ReplicaSet)
 		mon.host.Disconnect(n.ID)
 	}
 	i, _ := mon.watchIndex(w.Name)

@@ -223,12 +223,13 @@ func (w *Watch) RemoveServer(n *Server) {
 }
 
 func (w *Watch) connect(n *Server) {
-	w.mon.names.noteHost(n.ID.Addr.Host)
+	w.mon.names.addServer(n.ID.Addr, w.ReplicaSet)
 	w.mon.host.Connect(n.ID, n.ID.Addr, w.mon.redialInterval(w.Settings()), w.Settings())
 }
 
 func (w *Watch) disconnect(n *Server) {
 	n.removed = true
+	w.mon.names.removeServer(n.ID.Addr, w.ReplicaSet)
 	w.mon.host.Disconnect(n.ID)
 }
 
