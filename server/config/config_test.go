@@ -313,6 +313,9 @@ func FuzzDirective(f *testing.F) {
 		f.Add(s, "1 2 3 4")
 		f.Add(s, "")
 		f.Add(s, " ")
+		f.Add(s, "1\x002")
+		f.Add(s, "1\t2")
+		f.Add(s, `"1`)
 	}
 	f.Fuzz(func(t *testing.T, name, val string) {
 		c := New()

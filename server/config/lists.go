@@ -30,11 +30,18 @@ func (v bindValue) set(args []string) error {
 	if len(args) == 1 && args[0] == "" {
 		args = nil
 	}
-	if slices.ContainsFunc(args, func(a string) bool { return strings.HasPrefix(a, "#") }) {
+	if slices.ContainsFunc(args, changesWhenRead) {
 		return valueError("Invalid bind address")
 	}
 	*v.p = slices.Clone(args)
 	return nil
+}
+
+// changesWhenRead reports whether an address would not survive CONFIG REWRITE and a restart. A line with a
+// single argument is split again, which ends it at a NUL, and interprets quotes and white space.
+func changesWhenRead(addr string) bool {
+	again, _ := conf.SplitArgs(addr)
+	return strings.HasPrefix(addr, "#") || (addr != "" && !slices.Equal(again, []string{addr}))
 }
 
 func (v bindValue) String() string   { return strings.Join(*v.p, " ") }
