@@ -150,7 +150,10 @@ func describeRevisions(results []result) string {
 		}
 		n[r.Revision]++
 	}
-	if len(order) == 1 {
+	switch len(order) {
+	case 0:
+		return "no commit"
+	case 1:
 		return string(order[0])
 	}
 	var parts []string
