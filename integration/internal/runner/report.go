@@ -38,15 +38,15 @@ func (h history) standingOf(j job, t tier.Tier) standing {
 	if !found {
 		r, found = h.last(j, func(r result) bool { return r.Outcome == passed || !r.waitsForTier() })
 	}
-	var reasons []string
-	for _, reason := range r.Omitted {
-		reasons = append(reasons, fmt.Sprintf("%s: %s", reason.Kind, reason.Detail))
-	}
-	note := strings.Join(reasons, "; ")
+	note := r.omissions()
 	switch {
 	case !found:
 		return standing{state: stateNotRun}
 	case r.Outcome == failed:
+		newest := h[j][len(h[j])-1]
+		if newest.Outcome == skipped && newest.Revision != r.Revision && !newest.waitsForTier() {
+			return standing{stateSkipped, newest, newest.omissions() + "; failed at " + string(r.Revision)}
+		}
 		if pass, found := h.last(j, func(r result) bool { return r.Outcome == passed && r.satisfies(t) }); found {
 			return standing{stateFailed, r, "last passed at " + string(pass.Revision)}
 		}
@@ -59,6 +59,14 @@ func (h history) standingOf(j job, t tier.Tier) standing {
 		return standing{statePassed, r, "failed earlier on the same source"}
 	}
 	return standing{state: statePassed, result: r}
+}
+
+func (r result) omissions() string {
+	var reasons []string
+	for _, reason := range r.Omitted {
+		reasons = append(reasons, fmt.Sprintf("%s: %s", reason.Kind, reason.Detail))
+	}
+	return strings.Join(reasons, "; ")
 }
 
 func (r result) waitsForTier() bool {
