@@ -19,7 +19,7 @@ RUNNER = GO='$(GO)' MAKE='$(RUNNER_MAKE)' CGO_ENABLED=0 $(GO) run -pgo=off ./int
   -results '$(RESULTS)' -subject '$(value SUBJECT)'
 # Another name for MAKE, whose mention would make `make -n` run the tests.
 RUNNER_MAKE := $(MAKE)
-RESUME = $(if $(AGAIN),,-resume -since '$(SINCE)') $(if $(STRICT),-strict)
+RESUME = $(if $(filter-out 0,$(AGAIN)),,-resume -since '$(SINCE)') $(if $(filter-out 0,$(STRICT)),-strict)
 
 .PHONY: build demo test test-packages test-sample test-integration test-e2e test-sim test-long test-all test-report test-hosts hosts test-kubernetes test-crash test-again test-paused chaos nightly check lint-workflows api vulncheck contents bench figures bench-sentinel animation profile fuzz image install deb release clean help
 

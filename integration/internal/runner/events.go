@@ -173,7 +173,7 @@ func (c *collector) endPackage(p *packageRun, hasFailed bool) {
 	}
 	for _, j := range p.jobs {
 		if t := p.tests[j.Test]; hasFailed || t == nil || !t.hasEnded {
-			c.finished(result{job: j, Outcome: failed}, transcript{})
+			c.finished(result{job: j, Outcome: failed, Retracts: t != nil}, transcript{})
 		}
 	}
 }

@@ -84,6 +84,9 @@ func TestOutcomes(t *testing.T) {
 			t.Errorf("%s: got %q, want %q", name, r.Outcome, want)
 		}
 	}
+	if r, found := h.last(job{Package: "late", Test: "TestX"}, func(r result) bool { return r.Outcome == passed }); found {
+		t.Errorf("a test of a failed package has a pass: %v", r)
+	}
 	for _, want := range []string{
 		"the log of a failing test", "undefined: undefined", "TestSkips has skipped without a reason", "missing dependency: jq (TestExplains)",
 		"Not run:\n  crash TestWaits\n  crash TestLater\n", "=== all took ", "\n2 passed, 7 failed, 1 skipped\n",
@@ -144,9 +147,9 @@ func TestResumeAndReport(t *testing.T) {
 		t.Errorf("with a new file, the revision is %s", current)
 	}
 	second := commitAll(t)
-	step(options{tier: tier.Full, resume: true, since: first}, true, "1 of 3 tests are left", "Tier full at "+second+" (1), "+first+" (2): 3 passed")
+	step(options{tier: tier.Full, resume: true, since: first}, true, "1 of 3 tests are left", "Tier full, with results from "+second+" (1), "+first+" (2): 3 passed")
 	step(options{report: true}, true, "TestNeedsFix passed "+second, "2 tests passed "+first, "3 passed (1 of them at the current "+second)
-	step(options{tier: tier.Full, resume: true}, true, "2 of 3 tests are left", "Tier full at "+second+": 3 passed")
+	step(options{tier: tier.Full, resume: true}, true, "2 of 3 tests are left", "Tier full, with results from "+second+": 3 passed")
 
 	if _, _, err := runModule(t, options{resume: true, since: "nonsense"}); err == nil {
 		t.Error("an unknown commit was accepted")
@@ -220,6 +223,12 @@ func TestInterruptionKeepsEarlierFailure(t *testing.T) {
 	x.runCommand(ctx, work{jobs: []job{early, late}}, tier.Full)
 	if x.results[early].Outcome != failed || len(x.results) != 1 {
 		t.Errorf("the results are %v, want only a failure of %v", x.results, early)
+	}
+}
+
+func TestExcerptShowsAPanic(t *testing.T) {
+	if got := excerpt("--- FAIL: TestX\npanic: boom\n" + strings.Repeat("a frame\n", 50)); !strings.HasPrefix(got, "      panic: boom\n") {
+		t.Errorf("got\n%s", got)
 	}
 }
 

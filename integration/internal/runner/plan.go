@@ -112,7 +112,7 @@ func (s stage) runsIn(t tier.Tier) bool {
 
 // selectWork returns the jobs that the options ask for.
 func selectWork(packages []*sourcePackage, stages []stage, o options) (selected []work, err error) {
-	var names []string
+	var names, wantedNames []string
 	for _, s := range stages {
 		names = append(names, s.name)
 		wanted := s.runsIn(o.tier)
@@ -122,6 +122,7 @@ func selectWork(packages []*sourcePackage, stages []stage, o options) (selected 
 		if !wanted {
 			continue
 		}
+		wantedNames = append(wantedNames, s.name)
 		w := workOf(s, packages)
 		if o.subject != nil {
 			w = w.narrow(func(j job) bool {
@@ -136,7 +137,7 @@ func selectWork(packages []*sourcePackage, stages []stage, o options) (selected 
 		}
 	}
 	if countJobs(selected) == 0 {
-		return nil, fmt.Errorf("the subject matches no package or test of the tier %s, and none of its stages (%s)", o.tier, strings.Join(names, ", "))
+		return nil, fmt.Errorf("the subject matches no package or test of the tier %s, and none of its stages (%s)", o.tier, strings.Join(wantedNames, ", "))
 	}
 	return selected, nil
 }

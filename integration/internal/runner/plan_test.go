@@ -151,6 +151,7 @@ func TestWhatARunResumes(t *testing.T) {
 		{"a reduced run does not erase a complete one", []result{pass, reduced}, tier.Full, false},
 		{"a reduced run does not hide a failure", []result{pass, failure, reduced}, tier.Full, true},
 		{"uncommitted changes do not erase a pass", []result{pass, {Outcome: passed, Revision: "now+1"}}, tier.CI, false},
+		{"a later commit does not erase a pass", []result{pass, {Outcome: passed, Revision: "later"}}, tier.CI, false},
 		{"lacked a dependency", []result{{Outcome: skipped, Revision: "now", Omitted: omitting(skip.KindMissing, "jq")}}, tier.CI, true},
 		{"was skipped without root", []result{{Outcome: skipped, Revision: "now", Omitted: omitting(skip.KindUnsupported, "root")}}, tier.CI, true},
 		{"has a check that cannot run here", []result{{Outcome: passed, Revision: "now", Omitted: omitting(skip.KindUnsupported, "x")}}, tier.CI, false},
@@ -163,6 +164,18 @@ func TestWhatARunResumes(t *testing.T) {
 		if runs := countJobs(pending) == 1; runs != c.runs {
 			t.Errorf("%s: runs is %v, want %v", c.name, runs, c.runs)
 		}
+	}
+}
+
+func TestHistoryIsBounded(t *testing.T) {
+	h := history{}
+	h.add(result{Outcome: passed, Revision: "first"})
+	for i := range 100 {
+		h.add(result{Outcome: failed, Revision: revision(fmt.Sprint(i))})
+		h.add(result{Outcome: passed, Revision: revision(fmt.Sprint(i, "+edit"))})
+	}
+	if results := h[job{}]; len(results) != 11 || results[0].Revision != "first" {
+		t.Errorf("want the only pass of a commit, five failures and five edits; got %v", results)
 	}
 }
 

@@ -31,20 +31,32 @@ type standing struct {
 	note   string
 }
 
-// standingOf judges a job by its newest complete run or failure. A run in a lower tier omits work, so it
-// counts only if there is neither.
-func (h history) standingOf(j job, t tier.Tier) standing {
-	r, found := h.last(j, func(r result) bool { return r.Outcome == failed || r.satisfies(t) })
-	if !found {
-		r, found = h.last(j, func(r result) bool { return r.Outcome == passed || !r.waitsForTier() })
+// decisive returns the result that says most about a job: its newest complete run or failure on the current
+// source, or else on any commit. Abandoned edits and incomplete runs count only if there is no such result.
+func (h history) decisive(j job, t tier.Tier, current revision) (r result, found bool) {
+	isVerdict := func(r result) bool { return r.Outcome == failed || r.satisfies(t) }
+	for _, match := range []func(result) bool{
+		func(r result) bool { return isVerdict(r) && r.Revision == current },
+		func(r result) bool { return isVerdict(r) && r.Revision.isCommit() },
+		isVerdict,
+		func(r result) bool { return r.Outcome == passed || !r.waitsForTier() },
+	} {
+		if r, found := h.last(j, match); found {
+			return r, true
+		}
 	}
+	return result{}, false
+}
+
+func (h history) standingOf(j job, t tier.Tier, current revision) standing {
+	r, found := h.decisive(j, t, current)
 	note := r.omissions()
 	switch {
 	case !found:
 		return standing{state: stateNotRun}
 	case r.Outcome == failed:
 		newest := h[j][len(h[j])-1]
-		if newest.Outcome == skipped && newest.Revision != r.Revision && !newest.waitsForTier() {
+		if newest.Outcome == skipped && newest.Revision != r.Revision && r.Revision != current && !newest.waitsForTier() {
 			return standing{stateSkipped, newest, newest.omissions() + "; failed at " + string(r.Revision)}
 		}
 		if pass, found := h.last(j, func(r result) bool { return r.Outcome == passed && r.satisfies(t) }); found {
@@ -82,7 +94,7 @@ func printReport(out io.Writer, selected []work, h history, current revision, ea
 	for _, w := range selected {
 		var rows []reportRow
 		for _, j := range w.jobs {
-			s := h.standingOf(j, w.stage.testTier(tier.Full))
+			s := h.standingOf(j, w.stage.testTier(tier.Full), current)
 			total[s.state]++
 			if s.state == statePassed && s.result.Revision == current {
 				atCurrent++

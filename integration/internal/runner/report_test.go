@@ -26,13 +26,19 @@ func TestStanding(t *testing.T) {
 		{"a skip follows a pass", []result{pass, unsupported("c")}, "passed|a|"},
 		{"a skip follows a failure on the same source", []result{failure, unsupported("b")}, "FAILED|b|has never passed"},
 		{"later source skips", []result{failure, unsupported("c")}, "skipped|c|unsupported: needs root; failed at b"},
+		{"an abandoned edit has failed", []result{pass, {Outcome: failed, Revision: "a+1"}}, "passed|a|"},
+		{"the current edit has failed", []result{pass, {Outcome: failed, Revision: "now+1"}}, "FAILED|now+1|last passed at a"},
+		{"only an edit has run", []result{{Outcome: passed, Revision: "a+1"}}, "passed|a+1|"},
+		{"back at earlier source", []result{{Outcome: passed, Revision: "now+1"}, pass, failure}, "passed|now+1|"},
+		{"its package fails afterward", []result{pass, {Outcome: passed, Revision: "b"}, {Outcome: failed, Revision: "b", Retracts: true}},
+			"FAILED|b|last passed at a"},
 		{"flaky", []result{failure, {Outcome: passed, Revision: "b"}}, "passed|b|failed earlier on the same source"},
 	} {
 		h := history{}
 		for _, r := range c.results {
 			h.add(r)
 		}
-		s := h.standingOf(job{}, tier.Full)
+		s := h.standingOf(job{}, tier.Full, "now+1")
 		if got := fmt.Sprint(s.state, "|", s.result.Revision, "|", s.note); got != c.want {
 			t.Errorf("%s: got %q, want %q", c.name, got, c.want)
 		}

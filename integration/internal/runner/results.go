@@ -35,6 +35,8 @@ type result struct {
 	Time     time.Time
 	Seconds  float64       `json:",omitempty"`
 	Omitted  []skip.Reason `json:",omitempty"` // what the test or its subtests left out
+	// Retracts is set if the test's process has failed outside any test, which voids a pass that it has reported.
+	Retracts bool `json:",omitempty"`
 }
 
 // satisfies reports whether the result leaves nothing for a run of the tier to do.
@@ -77,18 +79,38 @@ func (h history) last(j job, match func(result) bool) (r result, found bool) {
 	return result{}, false
 }
 
-// add appends a result, and drops the older ones that it supersedes. That bounds the history of a job.
+// keptRevisions is for how many revisions a job keeps each kind of result. That bounds its history.
+const keptRevisions = 5
+
+// add appends a result, and drops the older ones that it supersedes.
 func (h history) add(r result) {
-	h[r.job] = append(slices.DeleteFunc(slices.Clone(h[r.job]), r.supersedes), r)
+	kept, alike := []result{r}, 1
+	for _, older := range slices.Backward(h[r.job]) {
+		sameSource := older.Revision == r.Revision
+		if sameSource && r.Retracts && older.Outcome == passed {
+			continue
+		}
+		if r.isLike(older) {
+			if sameSource || alike == keptRevisions {
+				continue
+			}
+			alike++
+		}
+		kept = append(kept, older)
+	}
+	slices.Reverse(kept)
+	h[r.job] = kept
 }
 
-func (r result) supersedes(older result) bool {
-	// A run on uncommitted changes must not erase what is known about a commit.
-	sameKind := strings.Contains(string(r.Revision), "+") == strings.Contains(string(older.Revision), "+")
+// isLike reports whether two results are of one kind. Runs on uncommitted changes are a kind of their own, so
+// that they do not displace what is known about commits.
+func (r result) isLike(other result) bool {
 	for t := tier.Quick; t <= tier.Full; t++ {
-		sameKind = sameKind && r.satisfies(t) == older.satisfies(t)
+		if r.satisfies(t) != other.satisfies(t) {
+			return false
+		}
 	}
-	return sameKind && r.Outcome == older.Outcome
+	return r.Outcome == other.Outcome && r.Revision.isCommit() == other.Revision.isCommit()
 }
 
 // ledger keeps results in a file, one JSON object a line. Each is written as soon as it is known, so that an

@@ -15,6 +15,8 @@ type revision string
 // unknownRevision is that of a source tree without git. Its results never count for a later run.
 const unknownRevision revision = "unknown"
 
+func (r revision) isCommit() bool { return !strings.Contains(string(r), "+") }
+
 // commitLength is fixed, because git's own abbreviation grows with the repository.
 const commitLength = 10
 

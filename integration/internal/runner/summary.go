@@ -61,7 +61,7 @@ func (x *executor) conclude(ctx context.Context, selected []work, trusted revisi
 	printList(x.out, "Passed, but failed earlier on the same source:", flaky)
 	printList(x.out, "Not run:", notRun)
 	printList(x.out, "Failed:", failures)
-	fmt.Fprintf(x.out, "\nTier %s at %s:\n%v\n", x.options.tier, describeRevisions(sorted), total)
+	fmt.Fprintf(x.out, "\nTier %s, with results from %s:\n%v\n", x.options.tier, describeRevisions(sorted), total)
 
 	errs := x.errs
 	if ctx.Err() != nil {
@@ -178,6 +178,9 @@ func excerpt(output string) string {
 		output = output[:at[0]]
 	}
 	lines := slices.Collect(strings.Lines(output))
+	if i := slices.IndexFunc(lines, func(line string) bool { return strings.HasPrefix(line, "panic: ") }); i >= 0 {
+		lines = lines[i:min(i+lineCount, len(lines))]
+	}
 	var text strings.Builder
 	for _, line := range lines[max(len(lines)-lineCount, 0):] {
 		fmt.Fprintf(&text, "      %.*s\n", lineWidth, strings.TrimSpace(line))
