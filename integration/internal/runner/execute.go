@@ -315,7 +315,8 @@ func (w work) goArguments(testArgs []string) []string {
 		convert := []string{"tool", "test2json", "-t", "-p", modulePath + "/" + w.jobs[0].Package}
 		return slices.Concat(convert, s.prebuilt, []string{"-test.v=test2json", timeout}, w.filter(), testArgs)
 	}
-	args := slices.Concat([]string{"test", "-json", "-pgo=off", "-vet=off", "-count=1", timeout}, s.flags, w.filter())
+	everyTest := []string{"-test.run=", "-test.skip=", "-test.short=false"} // whatever GOFLAGS says
+	args := slices.Concat([]string{"test", "-json", "-pgo=off", "-vet=off", "-count=1", timeout}, everyTest, s.flags, w.filter())
 	if s.fuzz {
 		args = append(args, "-fuzz="+exactly([]string{w.jobs[0].Test}))
 	}

@@ -36,7 +36,7 @@ func write(t *testing.T, name, text string) {
 // runModule runs the tests of the working directory in one stage, as a new process of the runner would.
 func runModule(t *testing.T, o options) (output string, h history, err error) {
 	t.Helper()
-	o.results = "bin/results"
+	o.results = "results"
 	var out strings.Builder
 	err = run(t.Context(), o, []stage{{name: "all", packages: (*sourcePackage).isInMainModule, timeout: hang.Timeout, slice: 1}}, &out)
 	l, openErr := openLedger(o.results)
@@ -47,6 +47,7 @@ func runModule(t *testing.T, o options) (output string, h history, err error) {
 }
 
 func TestOutcomes(t *testing.T) {
+	t.Setenv("GOFLAGS", os.Getenv("GOFLAGS")+" -skip=TestFails/bad") // must have no effect
 	enterModule(t, map[string]string{
 		"plain": `
 			func TestPasses(t *testing.T) { t.Log("the log of a passing test") }
@@ -116,7 +117,7 @@ func TestStrictRunNeedsItsDependencies(t *testing.T) {
 func commitAll(t *testing.T) string {
 	t.Helper()
 	skip.WithoutProgram(t, "git")
-	const script = "git init -q; echo /bin > .gitignore; git add -A; git -c user.name=test -c user.email=test@example.com commit -qm test"
+	const script = "git init -q; git add -A; git -c user.name=test -c user.email=test@example.com commit -qm test"
 	if out, err := exec.Command("sh", "-ec", script).CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}

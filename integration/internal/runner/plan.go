@@ -126,7 +126,8 @@ func selectWork(packages []*sourcePackage, stages []stage, o options) (selected 
 		w := workOf(s, packages)
 		if o.subject != nil {
 			w = w.narrow(func(j job) bool {
-				return slices.ContainsFunc([]string{s.name, j.Package, j.Test, j.String()}, o.subject.MatchString)
+				spellings := []string{s.name, j.Package, j.Test, j.String(), s.name + " " + j.String(), s.name + " " + j.Test}
+				return slices.ContainsFunc(spellings, o.subject.MatchString)
 			})
 		}
 		selected = append(selected, w)

@@ -108,6 +108,8 @@ func TestSubjectSelects(t *testing.T) {
 		"race":             "backup TestCatalog (race)",
 		"testshard":        "integration/e2e/hosts TestShards",
 		"hosts TestBackup": "integration/e2e/hosts TestBackupHost",
+		"packages backup":  "backup TestCatalog",
+		"packages TestCat": "backup TestCatalog",
 		"typo":             "the subject matches no package or test",
 	} {
 		o, err := parseFlags([]string{"-tier=full", "-subject=" + subject})

@@ -39,7 +39,7 @@ func (h history) decisive(j job, t tier.Tier, current revision) (r result, found
 		func(r result) bool { return isVerdict(r) && r.Revision == current },
 		func(r result) bool { return isVerdict(r) && r.Revision.isCommit() },
 		isVerdict,
-		func(r result) bool { return r.Outcome == passed || !r.waitsForTier() },
+		func(r result) bool { return r.Outcome == passed || !r.omits(skip.KindTier) },
 	} {
 		if r, found := h.last(j, match); found {
 			return r, true
@@ -56,7 +56,7 @@ func (h history) standingOf(j job, t tier.Tier, current revision) standing {
 		return standing{state: stateNotRun}
 	case r.Outcome == failed:
 		newest := h[j][len(h[j])-1]
-		if newest.Outcome == skipped && newest.Revision != r.Revision && r.Revision != current && !newest.waitsForTier() {
+		if newest.Outcome == skipped && newest.Revision != r.Revision && r.Revision != current && !newest.omits(skip.KindTier) {
 			return standing{stateSkipped, newest, newest.omissions() + "; failed at " + string(r.Revision)}
 		}
 		if pass, found := h.last(j, func(r result) bool { return r.Outcome == passed && r.satisfies(t) }); found {
@@ -65,7 +65,7 @@ func (h history) standingOf(j job, t tier.Tier, current revision) standing {
 		return standing{stateFailed, r, "has never passed"}
 	case r.Outcome == skipped:
 		return standing{stateSkipped, r, note}
-	case !r.satisfies(t):
+	case !r.satisfies(t), r.omits(skip.KindUnsupported):
 		return standing{statePartial, r, note}
 	case h.hasFailedAt(j, r.Revision):
 		return standing{statePassed, r, "failed earlier on the same source"}
@@ -81,8 +81,8 @@ func (r result) omissions() string {
 	return strings.Join(reasons, "; ")
 }
 
-func (r result) waitsForTier() bool {
-	return slices.ContainsFunc(r.Omitted, func(reason skip.Reason) bool { return reason.Kind == skip.KindTier })
+func (r result) omits(kind skip.Kind) bool {
+	return slices.ContainsFunc(r.Omitted, func(reason skip.Reason) bool { return reason.Kind == kind })
 }
 
 // printReport prints which test last passed on which commit. Unless eachTest is set, the tests of a package

@@ -32,6 +32,8 @@ func TestStanding(t *testing.T) {
 		{"back at earlier source", []result{{Outcome: passed, Revision: "now+1"}, pass, failure}, "passed|now+1|"},
 		{"its package fails afterward", []result{pass, {Outcome: passed, Revision: "b"}, {Outcome: failed, Revision: "b", Retracts: true}},
 			"FAILED|b|last passed at a"},
+		{"a subtest was unsupported", []result{{Outcome: passed, Revision: "a", Omitted: unsupported("a").Omitted}},
+			"passed in part|a|unsupported: needs root"},
 		{"flaky", []result{failure, {Outcome: passed, Revision: "b"}}, "passed|b|failed earlier on the same source"},
 	} {
 		h := history{}

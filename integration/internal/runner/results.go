@@ -128,6 +128,13 @@ func openLedger(dir string) (*ledger, error) {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return nil, err
 	}
+	// Results inside the working tree must not count as a change of the source.
+	ignore := filepath.Join(dir, ".gitignore")
+	if _, err := os.Stat(ignore); err != nil {
+		if err := os.WriteFile(ignore, []byte("*\n"), 0o644); err != nil {
+			return nil, err
+		}
+	}
 	return l, l.withLock(func(path string) error {
 		text, err := os.ReadFile(path)
 		if errors.Is(err, fs.ErrNotExist) {
