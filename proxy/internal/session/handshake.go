@@ -248,7 +248,9 @@ func (s *Session) restore(o origin, recorded uint64, proven bool) {
 	if o != s.origin {
 		s.writes.inDoubt = s.writes.inDoubt || s.writes.end > recorded && s.origin != origin{}
 	}
-	if s.origin = o; s.onCursorServer() {
+	s.origin = o
+	s.link.number = s.shared.numberConnection(o)
+	if s.onCursorServer() {
 		s.shared.noteCursorOrigin(o)
 	}
 	if !(clustered{s}).restore() {

@@ -25,7 +25,38 @@ const (
 // script is an entry of the script cache.
 type script struct {
 	body     string
-	loadedOn []origin
+	loadedOn []scriptHost
+}
+
+// scriptHost is a server process, as one connection knows it.
+type scriptHost struct {
+	origin
+	// connection numbers the port's connections to servers that do not tell their run ID, such as Redis. It
+	// is 0 for other servers.
+	connection uint64
+}
+
+// vouchesFor reports whether what was loaded on h is loaded on the process of an open connection. Without a
+// run ID, that holds only if the connection is not newer, since the server may have restarted in between.
+func (h scriptHost) vouchesFor(open scriptHost) bool {
+	return h.origin == open.origin && h.connection >= open.connection
+}
+
+func (sc *script) isLoadedOn(host scriptHost) bool {
+	return slices.ContainsFunc(sc.loadedOn, func(h scriptHost) bool { return h.vouchesFor(host) })
+}
+
+func (s *Session) scriptHost() scriptHost { return scriptHost{s.origin, s.link.number} }
+
+// numberConnection returns the [scriptHost.connection] of a new connection to o.
+func (sh *Shared) numberConnection(o origin) uint64 {
+	if o.runID != "" {
+		return 0
+	}
+	port := sh.lock()
+	defer port.Unlock()
+	port.connections++
+	return port.connections
 }
 
 // ScriptPool holds the scripts of all ports of a cluster, so that a shard gets those that only others have run.
@@ -94,7 +125,7 @@ func (s *Session) missingScript(args [][]byte) (body string, missing bool) {
 	}
 	port := s.shared.lock()
 	defer port.Unlock()
-	if sc, ok := port.findScript(decodeSum(args[1])); ok && !slices.Contains(sc.loadedOn, s.origin) {
+	if sc, ok := port.findScript(decodeSum(args[1])); ok && !sc.isLoadedOn(s.scriptHost()) {
 		return sc.body, true
 	}
 	return "", false
@@ -163,7 +194,7 @@ func deniesEval(reply []byte, queued bool) bool {
 func (s *Session) loadScript(body string) {
 	s.ask(func(v resp.Value) {
 		if s.state.denied.load = v.Err() != nil; v.Err() == nil {
-			s.shared.trackScript(kindScriptLoad, [][]byte{2: []byte(body)}, s.origin)
+			s.shared.trackScript(kindScriptLoad, [][]byte{2: []byte(body)}, s.scriptHost())
 		}
 	}, "SCRIPT", "LOAD", body)
 }
@@ -221,7 +252,7 @@ func (s *Session) fetchScript() {
 	}
 	s.ask(func(v resp.Value) {
 		if v.Err() == nil {
-			s.shared.trackScript(kindScriptLoad, [][]byte{2: v.Str}, s.origin)
+			s.shared.trackScript(kindScriptLoad, [][]byte{2: v.Str}, s.scriptHost())
 		}
 	}, "SCRIPT", "SHOW", sha)
 }
@@ -236,7 +267,7 @@ func (sh *Shared) claimFetch(sha string) bool {
 }
 
 // trackScript updates the script cache after a successful request.
-func (sh *Shared) trackScript(k kind, args [][]byte, o origin) {
+func (sh *Shared) trackScript(k kind, args [][]byte, host scriptHost) {
 	port := sh.lock()
 	defer port.Unlock()
 	if k == kindScriptFlush {
@@ -262,8 +293,9 @@ func (sh *Shared) trackScript(k kind, args [][]byte, o origin) {
 		}
 		sc = &script{body: string(text)}
 	}
-	if !slices.Contains(sc.loadedOn, o) {
-		sc.loadedOn = append(sc.loadedOn[max(len(sc.loadedOn)-maxScriptOrigins+1, 0):], o)
+	if !sc.isLoadedOn(host) {
+		sc.loadedOn = slices.DeleteFunc(sc.loadedOn, host.vouchesFor)
+		sc.loadedOn = append(sc.loadedOn[max(len(sc.loadedOn)-maxScriptOrigins+1, 0):], host)
 	}
 	port.putScript(sum, sc)
 }

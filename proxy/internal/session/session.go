@@ -128,6 +128,7 @@ type link struct {
 	restoring    bool
 	role         string // from HELLO; empty before the handshake
 	clientID     int64  // CLIENT ID on the server
+	number       uint64 // see [scriptHost]
 	vedette      bool   // the server is Vedette, and new enough to have PROXY.ATTACH
 	resumable    bool   // the server stores this session's replies for resumption
 	numbering    bool   // the server knows the next request's sequence number

@@ -55,6 +55,8 @@ type portState struct {
 	redirects  cache[clientKey, struct{}]
 	fetched    cache[string, struct{}] // scripts for which SCRIPT SHOW has been sent
 
+	connections uint64 // the last [scriptHost.connection]
+
 	restarts map[string]int // by address; see NoteRestart
 	accepted process        // the last one that acceptMaster accepted
 

@@ -162,7 +162,7 @@ func (s *Session) apply(r *request, encoded, reply []byte) {
 	case kindScan, kindIdentifier:
 		s.cursors.record(s.shared, r.kind, args, reply, s.origin)
 	case kindEval, kindEvalSHA, kindScriptLoad, kindScriptFlush:
-		s.shared.trackScript(r.kind, args, s.origin)
+		s.shared.trackScript(r.kind, args, s.scriptHost())
 		if r.kind == kindEvalSHA && len(args) > 1 && !s.shared.hasScript(args[1]) {
 			s.unknownScript = string(args[1])
 		}
