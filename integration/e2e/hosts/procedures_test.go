@@ -18,7 +18,7 @@ import (
 func runProcedure(t *testing.T, procedure func(*testing.T, *hosts.Fleet)) {
 	tier.Need(t, tier.Full)
 	hosts.Need(t)
-	harness.Parallel(t)
+	harness.Alone(t) // beside another fleet, starved sentinels hold elections, which the rotations forbid
 	f := hosts.Installed(t)
 	w := startWriter(f)
 	procedure(t, f)
