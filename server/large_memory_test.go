@@ -6,6 +6,7 @@ import (
 	"io"
 	"math/rand/v2"
 	"net"
+	"os"
 	"runtime"
 	"strconv"
 	"strings"
@@ -60,6 +61,9 @@ func (w *wireClient) skipReplies() {
 // sockets, because the in-memory network allocates what it carries.
 func TestLargeValuesAreNotCopied(t *testing.T) {
 	const size = 16 << 20
+	if os.Getenv("VEDETTE_TEST_IO_THREADS") == "random" {
+		t.Setenv("VEDETTE_TEST_IO_THREADS", "3") // a connection that changes threads copies its unread input
+	}
 	master, replica := startServer(t, withAOF), startServer(t, withAOF)
 	replica.replicaOf(master)
 	nc, err := net.Dial("tcp", master.addr)

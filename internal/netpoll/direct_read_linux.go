@@ -54,8 +54,17 @@ func (l *threadConn) next(p []byte) (n int) {
 		}
 		f.filled -= n
 	}
-	f.buf = f.buf[min(n, len(f.buf)):]
+	f.buf = remainder(f.buf, n)
 	return n
+}
+
+// remainder returns p without its first n bytes, or nil. An empty slice would keep a large buffer alive for as
+// long as its connection is idle.
+func remainder(p []byte, n int) []byte {
+	if n >= len(p) {
+		return nil
+	}
+	return p[n:]
 }
 
 // receive is like read, but lets the I/O thread read straight into p if the unfilled part of p is
@@ -85,6 +94,6 @@ func (l *threadConn) finishDirectRead() {
 // the bytes already delivered through the ring buffer.
 func (t *ioThread) startDirectRead(l *threadConn) {
 	if w := l.readRequest.Swap(nil); w != nil {
-		l.worker.directBuf = w.buf[min(l.worker.bytesRead-w.offset, uint64(len(w.buf))):]
+		l.worker.directBuf = remainder(w.buf, int(min(l.worker.bytesRead-w.offset, uint64(len(w.buf)))))
 	}
 }

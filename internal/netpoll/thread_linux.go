@@ -121,7 +121,7 @@ func (t *ioThread) receive(l *threadConn) {
 			t.fail(l, err)
 		}
 	case len(l.worker.directBuf) > 0:
-		l.worker.directBuf = l.worker.directBuf[n:]
+		l.worker.directBuf = remainder(l.worker.directBuf, n)
 		t.results.pushControl(item{conn: l, kind: msgDirectData, n: uint32(n)})
 	default:
 		t.results.commit(l, msgData, n)
