@@ -99,6 +99,7 @@ func TestHelmUpgrades(t *testing.T) {
 	r.helm("uninstall", "vedette", "--wait", "--cascade", "foreground", "--timeout", patience.String())
 	r.awaitPods(0)
 	r.createTLSSecret()
+	w.client.Close() // status would report its plaintext connections to the new TLS port
 	acknowledged := w.snapshot()
 	r.install("--set", "tls.enabled=true,tls.existingSecret=certificate")
 	r.tls.Certificates = nil
