@@ -113,7 +113,7 @@ test-crash: ## kill a data server CRASHES=300 times at random points under write
 FAULTS   ?= 200
 MODE     ?= both
 RESTORES ?= 100
-chaos: $(if $(BINARY),,build) ## inject faults into real processes, as root: FAULTS=200 RESTORES=100 MODE=default|no-loss|both|witness|cluster|supervised|shards|proxy SEED= KINDS= BINARY= OLD=
+chaos: $(if $(BINARY),,build) ## inject faults into real processes, as root: FAULTS=200 RESTORES=100 MODE=default|no-loss|both|witness|cluster|supervised|shards|proxy|accidents|cache|standby|redis SEED= KINDS= BINARY= OLD=
 	CGO_ENABLED=0 $(GO) build -pgo=off -o bin/chaos ./integration/internal/chaos
 	bin/chaos -binary '$(or $(BINARY),vedette)' -mode $(MODE) -faults $(FAULTS) -restores $(RESTORES) -from $(FROM) -seed $(or $(SEED),0) -kinds '$(KINDS)' $(if $(OLD),-old '$(OLD)') $(CHAOSFLAGS)
 

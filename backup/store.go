@@ -77,6 +77,18 @@ func Open(location string, o Options) (*Store, error) {
 	return &Store{archive: &archive.Archive{Store: store, Keys: keys, WorkDir: o.WorkDir, Progress: o.Progress}, identity: cmp.Or(o.Identities...)}, nil
 }
 
+// Machine reads the files of another machine, for [OpenRemote].
+type Machine = objects.Machine
+
+// OpenRemote is like [Open] for a directory of the machine with the given name. The store can only be read.
+func OpenRemote(m Machine, name, dir string, o Options) (*Store, error) {
+	s, err := Open("/", o)
+	if err == nil {
+		s.archive.Store = objects.OpenRemote(m, name, dir)
+	}
+	return s, err
+}
+
 // OpenFile returns a store that consists of one RDB file. It supports only restores.
 func OpenFile(path string, o Options) *Store {
 	return &Store{archive: &archive.Archive{WorkDir: o.WorkDir, Progress: o.Progress}, rdbFile: path}

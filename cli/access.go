@@ -85,6 +85,9 @@ func parseAccess(c *cli.Context, nodes ...string) (admin.Access, error) {
 
 func deploymentSettings(c *cli.Context, nodes ...string) (*connSettings, error) {
 	p, source, err := findProfile(c)
+	if source == fromDefault && p.Path == "" && len(nodes)+len(givenSentinels(c)) == 0 {
+		p = checkoutProfile(c)
+	}
 	s := &connSettings{c: c, profile: p}
 	if source == fromDefault {
 		s.restrictTo(givenSentinels(c))
@@ -185,7 +188,7 @@ func (s *connSettings) login(prefix string) (user, pass string, err error) {
 
 // options returns the credentials and TLS configuration for a sentinel or a data server.
 func (s *connSettings) options(role profile.Role) (o client.Options, err error) {
-	o.AuthOptional = true
+	o.AuthOptional, o.Dial = true, routeOf(s.c, s.profile)
 	if o.TLS, err = s.tlsConfig(); err != nil {
 		return o, err
 	}

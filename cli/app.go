@@ -10,6 +10,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/vedette-ha/vedette/cli/internal/host"
 	"github.com/vedette-ha/vedette/cli/internal/logging"
 	"github.com/vedette-ha/vedette/cli/internal/sh"
 	"github.com/vedette-ha/vedette/internal/resp"
@@ -59,6 +60,9 @@ func Run(ctx context.Context, args []string, std Streams) int {
 	if len(args) == 2 && isVersion(args[1]) {
 		args = []string{args[0], "version"}
 	}
+	pool := new(host.Pool)
+	defer pool.Close()
+	app.Metadata = map[string]any{poolKey: pool}
 	err := app.RunContext(ctx, optionsFirst(app, args))
 	if err == nil {
 		return 0

@@ -14,7 +14,7 @@ import (
 	"github.com/vedette-ha/vedette/cli/internal/apply"
 	"github.com/vedette-ha/vedette/cli/internal/apply/plan"
 	"github.com/vedette-ha/vedette/cli/internal/deployfile"
-	"github.com/vedette-ha/vedette/cli/internal/rolling"
+	"github.com/vedette-ha/vedette/cli/internal/gate"
 	"github.com/vedette-ha/vedette/internal/reference/bundle"
 )
 
@@ -22,7 +22,7 @@ func applyCommand(std Streams) *cli.Command {
 	return &cli.Command{
 		Name:         "apply",
 		Usage:        "install, upgrade or change a deployment over ssh, so that it matches vedette.yaml",
-		UsageText:    "vedette apply [--dry-run] [option ...]\nvedette apply --renew\nvedette apply --rotate admin|internal|ca [--finish]",
+		UsageText:    "vedette apply [--dry-run] [option ...]\nvedette apply --renew\nvedette apply --rotate admin|internal|ca [--finish]\nvedette apply --rotate backup",
 		Description:  applyDescription,
 		OnUsageError: badUsage,
 		Flags: append(deploymentFileFlags(),
@@ -31,7 +31,7 @@ func applyCommand(std Streams) *cli.Command {
 			switchFlag("json", "print the outcome as JSON, and progress on standard error"),
 			switchFlag("upgrade", "give all hosts this binary, if the file names no binary or package"),
 			switchFlag("renew", "issue new certificates for all hosts and clients"),
-			&cli.StringFlag{Name: "rotate", Usage: "add new credentials of a `KIND`: admin, internal or ca"},
+			&cli.StringFlag{Name: "rotate", Usage: "add new credentials of a `KIND`: admin, internal, ca, or backup for the key of later backups"},
 			switchFlag("finish", "with --rotate, revoke the old credentials"),
 			switchFlag("overwrite", "restore the file's settings, users and zones where they were changed outside it"),
 			switchFlag("spread", "spread the masters of the sets and shards evenly over the hosts"),
@@ -40,7 +40,7 @@ func applyCommand(std Streams) *cli.Command {
 			&cli.StringSliceFlag{Name: "ignore", Usage: "restart and remove hosts despite findings of `KIND,...`"},
 			switchFlag("allow-downtime", "proceed although writes stop while a server restarts"),
 			switchFlag("skip-checks", "install on a host although its network, clock, disk or memory fails the checks"),
-			switchFlag("force", "accept a setting that evicts keys or blocks clients, a deleted retention option or set, or a rotation that locks out a proxy or the backup"),
+			switchFlag("force", "accept the removal of sets or, if the run removes none, every loss of keys, backups, persistence or service; see --accept"),
 			switchFlag("accept-outdated", "use an outdated copy of the deployment directory, because the current one is lost"),
 			switchFlag("schema", "print the JSON Schema of the file")),
 		Action: func(c *cli.Context) error {
@@ -71,8 +71,12 @@ After a failure or an interruption, run it again. A second run changes nothing.
 vedette init writes such a file. The secrets are in the deployment directory beside it. If either
 is missing, apply creates it. ssh must log in without a prompt, as root or as a user with sudo.
 
-Deleting a line never deletes data. What vedette config or vedette user has changed is shown and
-kept. The exit status is 0 if no step has failed or is blocked.`
+With operators in the file, the hosts keep that directory, encrypted, and each run fetches it.
+Ports that this machine cannot reach are reached through ssh.
+
+With deleted-lines: revert, deleting a setting or a user undoes it. An effect such as evicted keys
+or deleted backups needs --accept with its ID. What vedette config or vedette user has changed is
+shown and kept. The exit status is 0 if no step has failed or is blocked.`
 
 // applyOutcome is the output of vedette apply --json.
 type applyOutcome struct {
@@ -89,14 +93,18 @@ func reportApply(c *cli.Context, std Streams) error {
 	recorded.Out = text
 	r, err := runApply(c, recorded)
 	r.Steps, r.Pending = append([]plan.Step{}, r.Steps...), append([]plan.Step{}, r.Pending...) // to encode as []
+	r.Effects = append([]plan.Effect{}, r.Effects...)
 	r.Drift, r.Notes = append([]plan.Drift{}, r.Drift...), append([]string{}, r.Notes...)
 	return cmp.Or(err, writeJSON(std.Out, applyOutcome{outcomeOf("apply", err, text), r}))
 }
 
 func runApply(c *cli.Context, std Streams) (r apply.Result, err error) {
 	o := applyOptions(c, std, "Apply?")
-	o.Policy = rolling.Policy{AllowDowntime: c.Bool("allow-downtime"), Ignore: c.StringSlice("ignore")}
-	o.Renew, o.Overwrite, o.Force, o.SkipChecks = c.Bool("renew"), c.Bool("overwrite"), c.Bool("force"), c.Bool("skip-checks")
+	o.Policy = gate.Policy{AllowDowntime: c.Bool("allow-downtime"), Ignore: c.StringSlice("ignore")}
+	o.Renew, o.Overwrite, o.SkipChecks = c.Bool("renew"), c.Bool("overwrite"), c.Bool("skip-checks")
+	if o.Consent, err = parseConsent(c); err != nil {
+		return r, err
+	}
 	o.AcceptOutdated, o.Spread = c.Bool("accept-outdated"), c.Bool("spread")
 	if o.Rotation = (plan.Rotation{Kind: bundle.RotationKind(c.String("rotate")), Step: bundle.StepAdd, Early: true}); c.Bool("finish") {
 		o.Rotation.Step, o.Rotation.End = bundle.StepRevoke, true
@@ -104,10 +112,14 @@ func runApply(c *cli.Context, std Streams) (r apply.Result, err error) {
 	switch {
 	case c.Args().Present():
 		return r, usagef("apply takes no positional arguments; name a file with --file (see vedette apply --help)")
+	case c.String("rotate") == "backup" && c.Bool("finish"):
+		return r, usagef("--rotate backup has no second step: the former keys stay, because stored backups need them")
+	case c.String("rotate") == "backup":
+		o.Rotation, o.NewBackupKey = plan.Rotation{}, true
 	case (c.IsSet("rotate") || c.Bool("finish")) && !slices.Contains(bundle.RotationKinds(), o.Rotation.Kind):
-		return r, usagef("name what to rotate: --rotate admin, internal or ca (see vedette apply --help)")
+		return r, usagef("name what to rotate: --rotate admin, internal, ca or backup (see vedette apply --help)")
 	}
-	if err := checkRestartOptions(&rolling.Options{Policy: o.Policy, Wait: o.Wait}); err != nil {
+	if err := checkGateOptions(&gate.Options{Policy: o.Policy, Wait: o.Wait}); err != nil {
 		return r, err
 	}
 	in, err := openDeploymentFile(c, std)
@@ -115,7 +127,7 @@ func runApply(c *cli.Context, std Streams) (r apply.Result, err error) {
 		return r, err
 	}
 	defer in.unlock()
-	o.File = in.file
+	o.File, o.Team = in.file, in.team
 	if err := cmp.Or(selectSoftware(c, &o), selectS3Files(c, std, in.dir, &o)); err != nil {
 		return r, err
 	}
@@ -126,7 +138,7 @@ func runApply(c *cli.Context, std Streams) (r apply.Result, err error) {
 	if o.DryRun {
 		return r, printLines(std.Out, []string{"Dry run: nothing was changed."})
 	}
-	if in.dir.Spec.Serial != serial {
+	if in.dir.Spec.Serial != serial && len(in.file.Operators) == 0 {
 		printLinef(std.Out, "Back up %s, and keep it private: it holds the CA key and all passwords.", in.dir.Path)
 	}
 	if printNextRotationStep(std, in, o.Rotation); unused && slices.ContainsFunc(r.Steps, func(s plan.Step) bool { return s.Action == plan.Install }) {
@@ -137,7 +149,7 @@ func runApply(c *cli.Context, std Streams) (r apply.Result, err error) {
 
 // applyOptions returns what apply and uninstall have in common.
 func applyOptions(c *cli.Context, std Streams, question string) apply.Options {
-	return apply.Options{Goal: plan.Goal{Version: buildVersion()}, Wait: c.Duration("wait"), DryRun: c.Bool("dry-run"), Progress: linePrinter(std),
+	return apply.Options{Goal: plan.Goal{Version: buildVersion()}, Pool: hostPool(c), Wait: c.Duration("wait"), DryRun: c.Bool("dry-run"), Progress: linePrinter(std),
 		Confirm: func() error {
 			if yes, err := confirmRestore(c, std, question); !yes {
 				return cmp.Or(err, errors.New("not confirmed"))

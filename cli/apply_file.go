@@ -26,10 +26,10 @@ import (
 // This file finds, reads and writes vedette.yaml.
 
 func deploymentFileFlags() []cli.Flag {
-	return []cli.Flag{
+	return append([]cli.Flag{
 		&cli.StringFlag{Name: "file", Aliases: []string{"f"}, DefaultText: deployfile.Name, Usage: "`FILE` that describes the deployment"},
 		&cli.StringFlag{Name: "dir", EnvVars: []string{"VEDETTE_DEPLOY_DIR"}, DefaultText: deployfile.DefaultDirectory + ", beside the file", Usage: "deployment `DIRECTORY`"},
-	}
+	}, teamFlags()...)
 }
 
 // fileOf returns the path of the file that init writes for a deployment directory. It is not inside, since
@@ -55,6 +55,7 @@ func applyLine(file string) string {
 type deploymentInput struct {
 	file    *deployfile.File
 	dir     *bundle.Directory
+	team    *apply.Team
 	unlock  func()
 	command string // that applies them
 }
@@ -73,6 +74,11 @@ func openDeploymentFile(c *cli.Context, std Streams) (in *deploymentInput, err e
 		return nil, err
 	}
 	dir = cmp.Or(dir, filepath.Join(filepath.Dir(path), deployfile.DefaultDirectory))
+	if in.file != nil {
+		if in.team, err = fetchDirectory(c, std, in.file, dir); err != nil {
+			return nil, err
+		}
+	}
 	switch in.dir, in.unlock, err = lockDeployment(dir); {
 	case errors.Is(err, bundle.ErrNoDeployment) && in.file == nil:
 		return nil, fmt.Errorf("there is no %s; write one with vedette init HOST HOST HOST, or name it with --file", path)
@@ -141,21 +147,23 @@ func writeDeploymentFile(path string, d *bundle.Directory, f *deployfile.File) e
 	if dir, err := filepath.Rel(fscheck.Abs(filepath.Dir(path)), fscheck.Abs(d.Path)); err == nil && dir != deployfile.DefaultDirectory {
 		f.Directory = dir
 	}
+	f.RevertsDeleted = true
 	return cmp.Or(d.WriteFile(deployfile.SchemaFile, deployfile.Schema()), atomicfile.WriteBytes(path, atomicfile.Options{Perm: 0o644}, f.Text()))
 }
 
-// refersTo reports whether d is the directory of the file f, which was read from path.
-func refersTo(f *deployfile.File, path string, d *bundle.Directory) bool {
-	named, _ := os.Stat(cmp.Or(f.Directory, filepath.Join(filepath.Dir(path), deployfile.DefaultDirectory)))
-	own, _ := os.Stat(d.Path)
-	return os.SameFile(named, own) // false if either is missing
+// refersTo reports whether dir, which need not exist, is the directory of the file f, which was read from path.
+func refersTo(f *deployfile.File, path, dir string) bool {
+	named := cmp.Or(f.Directory, filepath.Join(filepath.Dir(path), deployfile.DefaultDirectory))
+	a, _ := os.Stat(named)
+	b, _ := os.Stat(dir)
+	return os.SameFile(a, b) || fscheck.Abs(named) == fscheck.Abs(dir)
 }
 
 // amendDeploymentFile repeats a change of the directory in its file, if it has one.
 func amendDeploymentFile(std Streams, d *bundle.Directory, before *deployfile.File) {
 	path := fileOf(d.Path)
 	text, err := os.ReadFile(path)
-	if f, invalid := readDeploymentFile(path); invalid == nil && !refersTo(f, path, d) {
+	if f, invalid := readDeploymentFile(path); invalid == nil && !refersTo(f, path, d.Path) {
 		err = fmt.Errorf("%s is for another directory", path)
 	}
 	if errors.Is(err, fs.ErrNotExist) && !apply.WasApplied(d) {

@@ -49,19 +49,29 @@ to bring the data back.
 func storeCommand(c cli.Command, std Streams, open storeOpener, act func(*cli.Context, *backup.Store, *progressLine) error) *cli.Command {
 	c.OnUsageError, c.Flags = badUsage, append(c.Flags, storeFlags()...)
 	c.Action = func(c *cli.Context) error {
-		location, err := backupLocation(c)
-		if err != nil {
-			return err
-		}
 		progress := newProgressLine(std.Err)
 		defer progress.clear()
-		s, err := open(c, location, progress)
+		s, err := selectStore(c, open, progress)
 		if err != nil {
 			return err
 		}
 		return interrupted(c.Context, act(c, s, progress), std)
 	}
 	return &c
+}
+
+// selectStore opens a command's argument. Those that only read also accept a set of vedette.yaml.
+func selectStore(c *cli.Context, open storeOpener, progress *progressLine) (*backup.Store, error) {
+	if slices.Contains([]string{"restore", "list", "verify"}, c.Command.Name) {
+		if s, err := openBackupOfSet(c, progress); s != nil || err != nil {
+			return s, err
+		}
+	}
+	location, err := backupLocation(c)
+	if err != nil {
+		return nil, err
+	}
+	return open(c, location, progress)
 }
 
 func printResult(c *cli.Context, std Streams, r backup.Result) error {
@@ -184,7 +194,7 @@ func backUp(c *cli.Context, std Streams, service *daemon.Service, location strin
 	})
 }
 
-const defaultKeep = "7d"
+const defaultKeep = deployfile.DefaultKeep
 
 func backupListCommand(std Streams) *cli.Command {
 	return storeCommand(cli.Command{

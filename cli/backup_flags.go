@@ -19,6 +19,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/admin"
 	"github.com/vedette-ha/vedette/internal/resolver"
 	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/internal/text/conf"
 )
 
 // This file holds the flags that the backup and restore commands share.
@@ -98,18 +99,11 @@ func parseRetention(c *cli.Context, fallback string) (r backup.Retention, err er
 	return r, err
 }
 
-// parsePeriod parses a positive duration, which may also be a number of days or weeks.
+// parsePeriod parses the value of a flag with [conf.ParsePeriod].
 func parsePeriod(flag, text string) (time.Duration, error) {
-	d, err := time.ParseDuration(text)
-	for suffix, unit := range map[string]time.Duration{"d": 24 * time.Hour, "w": 7 * 24 * time.Hour} {
-		if number, ok := strings.CutSuffix(text, suffix); ok {
-			var n uint64
-			n, err = strconv.ParseUint(number, 10, 13) // more would overflow
-			d = time.Duration(n) * unit
-		}
-	}
-	if err != nil || d <= 0 {
-		return 0, usagef("%s requires a positive period, such as 90m, 36h or 7d; got %q", flag, text)
+	d, err := conf.ParsePeriod(text)
+	if err != nil {
+		return 0, usagef("%s requires a positive period, such as 90m, 36h, 7d or 6mo; got %q", flag, text)
 	}
 	return d, nil
 }
@@ -197,7 +191,9 @@ func withSourceSettings(c *cli.Context, use func(*backup.Deployment, *connSettin
 		access.Timeout = sourceTimeout
 	}
 	settings.reloadCredentials(&access)
-	access.Lookup = resolver.System
+	if access.Node.Dial == nil { // otherwise the hosts resolve the names
+		access.Lookup = resolver.System
+	}
 	d := admin.Open(access)
 	defer d.Close()
 	src, err := backup.Connect(c.Context, d, server)

@@ -28,7 +28,7 @@ func commandGroups(args []string, std Streams) []helpGroup {
 		group("Try it", devCommand(std), demoCommand(std)),
 		group("Deploy", initCommand(std), applyCommand(std), installCommand(std), uninstallCommand(std), restartCommand(std), migrateCommand(std), clusterCommand(std)),
 		group("Observe", statusCommand(std), topCommand(std), whyCommand(std), historyCommand(std), watchCommand(std), pingCommand(std)),
-		group("Fail over", failoverCommand(std), pauseCommand(std), resumeCommand(std), acknowledgeCommand(std), drillCommand(std), recoverCommand(std)),
+		group("Fail over", failoverCommand(std), pauseCommand(std), resumeCommand(std), acknowledgeCommand(std), quarantineCommand(std), drillCommand(std), recoverCommand(std)),
 		group("Configure", configCommand(std), userCommand(std), rotatePasswordCommand(std), rotateCommand(std)),
 		group("Work with data", clientCommand(std), backupCommand(std), restoreCommand(std), rdbCommand(std), moduleCommand(std)),
 		group("Check files", checkCommand(std), checkStartCommand(std), checkRDBCommand(std), checkAOFCommand(std)),

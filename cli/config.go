@@ -51,7 +51,7 @@ The exit status is 0 if every reachable server has applied the change.
     vedette config set masterauth --value-file /run/secrets/replication`,
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "value-file", Usage: "`FILE` containing the last value, to keep a password out of ps"},
-			&cli.BoolFlag{Name: "force", DisableDefaultText: true, Usage: "accept a value that evicts keys or blocks clients immediately"},
+			&cli.BoolFlag{Name: "force", DisableDefaultText: true, Usage: "accept a value that evicts keys, blocks clients or ends all persistence"},
 		},
 	}, someArgs, func(c *cli.Context, g *manage.Group) error {
 		args := c.Args().Slice()
@@ -98,7 +98,10 @@ func setConfig(c *cli.Context, g *manage.Group, std Streams, pairs []string) err
 	if value, given := settings["no-loss"]; given {
 		printLinef(std.Err, "This sets only the data servers' directive. The mode changes with vedette.yaml, or SENTINEL SET %s no-loss %s.", g.Name, value)
 	}
-	if warnIfVolatile(c, g, std, settings); len(settings) > 0 {
+	if err := checkPersistence(c, g, std, settings); err != nil {
+		return err
+	}
+	if len(settings) > 0 {
 		err := applyChange(c, g, std.Out, desired.Change{Op: desired.SetSettings, Settings: settings, Force: c.Bool("force")}, describe(settings)+".")
 		if err != nil || len(options) == 0 {
 			return err
@@ -120,6 +123,20 @@ func checkMasterOption(name, value string) error {
 	}
 	if err := validateConf(service.Sentinel, text); err != nil {
 		return fmt.Errorf("%s cannot be %q: %w", name, value, cmp.Or(errors.Unwrap(err), err))
+	}
+	return nil
+}
+
+// checkPersistence refuses or warns about settings that end all persistence, and otherwise warns about those that
+// weaken it. The sentinels check the former too, unless they are older.
+func checkPersistence(c *cli.Context, g *manage.Group, std Streams, settings map[string]string) error {
+	switch addr := g.LosesPersistence(c.Context, settings); {
+	case addr == "":
+		warnIfVolatile(c, g, std, settings)
+	case !c.Bool("force"):
+		return fmt.Errorf("%w. Nothing was changed", desired.PersistenceError(addr))
+	default:
+		printLinef(std.Err, "Warning: %s.", desired.NoPersistence)
 	}
 	return nil
 }
@@ -250,4 +267,22 @@ func (r *comparison) print(std Streams, s *survey) {
 		printLinef(std.Out, "Not applied to %s: %s", p.Addr, p.Error)
 	}
 	s.printUnread(std.Out)
+}
+
+// warnOfWeakPersistence warns about the directives that a new deployment adds to the reference.
+func warnOfWeakPersistence(std Streams, lines []string) {
+	settings := map[string]string{"appendonly": "yes"}
+	for _, line := range lines {
+		words, _ := conf.SplitArgs(strings.ToLower(line))
+		if len(words) < 2 {
+			continue
+		}
+		settings[words[0]] = words[1]
+		if desired.EndsDurability(words[0], words[1]) {
+			printLinef(std.Err, "%s", volatileWarning(words[0], words[1]))
+		}
+	}
+	if !desired.Persists(settings) {
+		printLinef(std.Err, "Warning: %s.", desired.NoPersistence)
+	}
 }

@@ -166,7 +166,7 @@ func drillOptions(c *cli.Context) (o runner.Options, err error) {
 	if c.NArg() != 1 {
 		return o, usagef("expected one scenario: %s (see vedette drill list)", strings.Join(scenarioNames(), ", "))
 	}
-	o = runner.Options{Scenario: c.Args().First(), MaxOutage: c.Duration("max-outage"), MaxLost: c.Int("max-lost"),
+	o = runner.Options{Scenario: c.Args().First(), MaxOutage: c.Duration("max-outage"), MaxLost: c.Int("max-lost"), MaxLostRequired: c.IsSet("max-lost"),
 		FaultHook: runner.Shell("is disrupted by --exec-fault", "--exec-fault", c.String("exec-fault")),
 		HealHook:  runner.Shell("is restored by --exec-heal", "--exec-heal", c.String("exec-heal")), Restarts: c.Bool("restarts"), RestartTimeout: c.Duration("return"),
 		Writers: c.Int("writers"), Every: c.Duration("every"), By: userAtHost(), Version: buildVersion()}

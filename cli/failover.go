@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,6 +15,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/vedette-ha/vedette/cli/internal/console"
+	"github.com/vedette-ha/vedette/cli/internal/service"
 	"github.com/vedette-ha/vedette/internal/admin"
 	"github.com/vedette-ha/vedette/internal/diagnosis"
 	"github.com/vedette-ha/vedette/internal/info"
@@ -41,9 +43,10 @@ The exit status is 0 if a replica was promoted or --here found nothing to do, an
 		&cli.StringFlag{Name: "to", Usage: "`HOST:PORT` of the replica to promote (default: the best candidate)"},
 		&cli.StringFlag{Name: "zone", Usage: "move the master, or all masters of a cluster, to this `ZONE`; a standby site becomes the active one"},
 		&cli.BoolFlag{Name: "here", DisableDefaultText: true, Usage: "fail over only if the master runs on this host or in this container"},
+		&cli.StringFlag{Name: "before-stop", Usage: "without a prompt, prepare the stop of the Redis server at `HOST:PORT`: fail over if it is the master and, in no-loss mode, wait for two other voters"},
 		&cli.BoolFlag{Name: "yes", Aliases: []string{"y"}, DisableDefaultText: true, Usage: "skip the confirmation prompt"},
 		&cli.DurationFlag{Name: "catch-up", DefaultText: "5s, or 30s for a distant standby", Usage: "`TIME` allowed for the replica to catch up; writes are paused meanwhile, except for a distant standby"},
-		&cli.DurationFlag{Name: "wait", Value: time.Minute, Usage: "`TIME` to wait for the failover to finish"},
+		&cli.DurationFlag{Name: "wait", Value: time.Minute, DefaultText: "1m, or 30s with --before-stop", Usage: "`TIME` to wait for the failover to finish"},
 		&cli.BoolFlag{Name: "coordinated", DisableDefaultText: true, Usage: "abort unless the old master can hand over without data loss"},
 		&cli.BoolFlag{Name: "force", DisableDefaultText: true, Usage: "ignore failover-min-interval; with --takeover, proceed even if other sentinels may be alive"},
 		&cli.BoolFlag{Name: "accept-data-loss", DisableDefaultText: true, Usage: "allow promoting a replica that lacks data"},
@@ -53,6 +56,9 @@ The exit status is 0 if a replica was promoted or --here found nothing to do, an
 }
 
 func failOver(c *cli.Context, d *admin.Deployment, std Streams) error {
+	if c.IsSet("before-stop") {
+		return handOver(c, d, std)
+	}
 	if c.Bool("old-site-stopped") && !(c.Bool("accept-data-loss") && (c.IsSet("zone") || c.IsSet("to"))) {
 		return usagef("--old-site-stopped requires --accept-data-loss, and --zone or --to (see vedette failover --help)")
 	}
@@ -163,9 +169,12 @@ func failOverMaster(c *cli.Context, d *admin.Deployment, std Streams, p *admin.S
 	case !f.Succeeded():
 		return fmt.Errorf("%s is still the master: %s. Run vedette why %s for details", f.Old, admin.Printable(diagnosis.DescribeOutcome(f.Outcome)), shellquote.Quote(m.Name))
 	}
-	printLinef(std.Out, "%s is now the master, %s.", f.New, diagnosis.Loss(f.Lost))
+	printLinef(std.Out, "%s is now the master, %s.", f.New, f.LossText())
+	if f.Lost < 0 && f.OverRedis && !r.AcceptLoss {
+		printLinef(std.Out, "The old master did not pause its writes. It was down, or the sentinels' user needs +client|pause and +client|unpause.")
+	}
 	if f.Lost > 0 {
-		printLinef(std.Out, "%s", diagnosis.RescueAdvice)
+		printLinef(std.Out, "%s", diagnosis.RescueAdvice(f.OverRedis))
 	}
 	return nil
 }
@@ -198,25 +207,36 @@ func withFlagNames(reply string) string {
 // master's run ID too, so the reply must come from the process that owns the port. The process ID alone
 // does not show that, since it is 1 in most containers.
 //
-// It returns an error if it cannot rule out the process that has the master's port on this host.
+// It returns an error if it cannot rule out the process that has the master's port on this host, or if the
+// master's address is this host's.
 func runsHere(ctx context.Context, d *admin.Deployment, m *admin.Master) (bool, error) {
-	_, port, _ := net.SplitHostPort(m.Addr)
+	host, port, _ := net.SplitHostPort(m.Addr)
 	var doubt error
-	for _, p := range localProcesses() {
+	v, _ := d.Data(ctx, m.Addr, "INFO", "server") // behind NAT, it may not reply at that address
+	master := info.Map(v.Text())
+	runID := cmp.Or(master["run_id"], m.RunID)
+	for _, p := range append(localProcesses(), localRedisServers(port, master["process_id"])...) {
 		if p.mayRelay() {
 			continue
 		}
 		for _, addr := range p.addrs {
 			v, err := d.Data(ctx, addr, "INFO", "server")
-			if fields := info.Map(v.Text()); err == nil && m.RunID != "" && fields["run_id"] == m.RunID && fields["process_id"] == p.pid {
+			if fields := info.Map(v.Text()); err == nil && runID != "" && fields["run_id"] == runID && fields["process_id"] == p.pid {
 				return true, nil
 			} else if err != nil && strings.HasSuffix(addr, ":"+port) {
 				doubt = fmt.Errorf("ask %s: %w", addr, err)
+			} else if runID == "" {
+				doubt = errors.New("neither it nor the sentinels report its run ID")
 			}
 		}
 	}
 	if hasHiddenListener(port) {
 		doubt = fmt.Errorf("inspecting the process on port %s needs its user, or root with CAP_SYS_PTRACE", port)
+	}
+	// Vedette servers on loopback are told apart by their binaries.
+	ownBinary := net.ParseIP(host).IsLoopback() && master["vedette_version"] != ""
+	if doubt == nil && master["run_id"] != "" && !ownBinary && service.IsLocal(ctx, host) {
+		doubt = errors.New("it replies at an address of this host, but its process was not found; run this command in its container, or without --here")
 	}
 	return false, doubt
 }

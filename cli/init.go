@@ -15,7 +15,6 @@ import (
 	"github.com/vedette-ha/vedette/cli/internal/deployfile"
 	"github.com/vedette-ha/vedette/cli/internal/service"
 	"github.com/vedette-ha/vedette/internal/admin"
-	"github.com/vedette-ha/vedette/internal/desired"
 	"github.com/vedette-ha/vedette/internal/platform/fscheck"
 	"github.com/vedette-ha/vedette/internal/reference"
 	"github.com/vedette-ha/vedette/internal/reference/bundle"
@@ -46,7 +45,7 @@ func initCommand(std Streams) *cli.Command {
 			switchFlag("dry-run", "with --update or --rebuild, show the changes without making them"),
 			&cli.StringFlag{Name: "valid-for", Value: "730d", Usage: "`PERIOD` for which certificates are valid"},
 			&cli.StringSliceFlag{Name: "san", Usage: "additional `NAME,...` for the hosts' certificates, such as a load balancer's"},
-		}, creationFlags(), backupBundleFlags(), rebuildFlags(), storeFlags()),
+		}, creationFlags(), backupBundleFlags(), rebuildFlags(), storeFlags(), teamFlags()),
 		Action: func(c *cli.Context) error { return runInit(c, std) },
 	}
 }
@@ -140,7 +139,7 @@ func runInit(c *cli.Context, std Streams) error {
 
 // editDeployment changes an existing directory, and keeps its vedette.yaml in step.
 func editDeployment(c *cli.Context, std Streams, mode string, hosts []bundle.Host) error {
-	d, unlock, err := lockDeployment(c.String("dir"))
+	d, unlock, err := lockForChange(c, std)
 	if err != nil {
 		return err
 	}
@@ -257,11 +256,7 @@ func createDeployment(c *cli.Context, std Streams, hosts []bundle.Host) error {
 		return err
 	}
 	printLinef(std.Out, "Created %s. Keep it private, and back it up: it holds the CA key and all passwords.", d.Path)
-	for _, line := range spec.ServerSettings {
-		if words := strings.Fields(strings.ToLower(line)); len(words) == 2 && desired.EndsDurability(words[0], strings.Trim(words[1], `"'`)) {
-			printLinef(std.Err, "%s", volatileWarning(words[0], words[1]))
-		}
-	}
+	warnOfWeakPersistence(std, spec.ServerSettings)
 	warnOfLongValidity(std, &d.Spec)
 	if len(hosts)%2 == 0 {
 		printLinef(std.Out, "%d sentinels tolerate no more failures than %d.", len(hosts), len(hosts)-1)

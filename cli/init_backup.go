@@ -146,8 +146,8 @@ func useStoreSettings(c *cli.Context, settings map[string]string) error {
 // checkStore returns an error if the location or the store's options are malformed. It sends no request,
 // because only the backup host needs to reach the store.
 func checkStore(b *bundle.BackupSpec) error {
-	o := backup.S3Options{Endpoint: b.Store["s3-endpoint"], Region: b.Store["s3-region"], Addressing: b.Store["s3-addressing"], SSE: b.Store["s3-sse"],
-		KMSKeyID: b.Store["s3-sse-kms-key-id"], InstanceMetadata: true} // so that this host needs no credentials
+	o := s3OptionsOf(b)
+	o.InstanceMetadata = true                                                                                                  // so that this host needs no credentials
 	if _, err := backup.Open(b.Location, backup.Options{S3: o}); err != nil && !strings.Contains(err.Error(), "AWS profile") { // nor a usable profile
 		return err
 	}

@@ -3,7 +3,6 @@ package cli
 import (
 	"cmp"
 	"errors"
-	"flag"
 	"fmt"
 	"maps"
 	"os"
@@ -14,6 +13,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/vedette-ha/vedette/backup"
+	"github.com/vedette-ha/vedette/cli/internal/apply"
 	"github.com/vedette-ha/vedette/internal/desired"
 	"github.com/vedette-ha/vedette/internal/reference/bundle"
 )
@@ -128,32 +128,22 @@ func (r *rebuilding) locations() map[string]string {
 	return locations
 }
 
-// openStore opens a location with the directory's key, store options and S3 keys, unless others are given.
-func (r *rebuilding) openStore(set bundle.Set, location string) (err error) {
-	has := func(file string) bool { _, err := os.Stat(r.d.File(file)); return err == nil }
-	own := flag.NewFlagSet("", flag.ContinueOnError) // the sets may have different stores
-	for name, value := range cmp.Or(set.Backup, new(bundle.BackupSpec)).Store {
-		if !r.c.IsSet(name) {
-			own.String(name, "", "")
-			err = cmp.Or(err, own.Set(name, value))
-		}
-	}
-	if has(bundle.IdentityFile) {
-		err = cmp.Or(err, r.c.Set("identity", r.d.File(bundle.IdentityFile)))
-	}
-	if has(bundle.S3CredentialsFile) && os.Getenv("AWS_SHARED_CREDENTIALS_FILE")+os.Getenv("AWS_PROFILE") == "" {
-		err = cmp.Or(err, os.Setenv("AWS_SHARED_CREDENTIALS_FILE", r.d.File(bundle.S3CredentialsFile)))
-	}
-	if has(bundle.S3CAFile) && os.Getenv("AWS_CA_BUNDLE") == "" {
-		err = cmp.Or(err, os.Setenv("AWS_CA_BUNDLE", r.d.File(bundle.S3CAFile)))
-	}
+// openStore opens a location with the directory's keys. One that is not on this machine may be on the backup host.
+func (r *rebuilding) openStore(set bundle.Set, location string) error {
+	c, err := withDirectoryKeys(r.c, r.d.Path, set.Backup)
 	if err != nil {
 		return err
 	}
-	if r.stores[set.Name], err = openExistingStore(cli.NewContext(r.c.App, own, r.c), location, r.progress); errors.Is(err, os.ErrNotExist) && !r.c.IsSet("from") {
-		return fmt.Errorf("%w. Run this command on the backup host, or copy the directory and pass it in --from", err)
+	if r.stores[set.Name], err = openExistingStore(c, location, r.progress); !errors.Is(err, os.ErrNotExist) || r.c.IsSet("from") {
+		return err
 	}
-	return err
+	if f := managingFile(r.d.Path); f != nil {
+		if described, _ := f.Named(set.Name); isOnBackupHost(c, described.Backup) && described.Backup.To == location {
+			r.stores[set.Name], err = openOnBackupHost(c, f, described.Backup, r.progress)
+			return err
+		}
+	}
+	return fmt.Errorf("%w. Run this command on the backup host, or copy the directory and pass it in --from", err)
 }
 
 // prepare does everything that changes no file.
@@ -197,7 +187,7 @@ func (r *rebuilding) checkHostsAreDown(hosts []bundle.Host, others []string) err
 		r.say("A rebuild would be refused now: "+text+".", "")
 		return nil
 	}
-	text += ". A surviving host may have newer data than the backup: see vedette status, and replace the lost hosts with vedette init --replace. " +
+	text += ". A surviving host may have newer data than the backup: see vedette status, and replace the lost hosts in vedette.yaml, or with vedette init --replace. " +
 		"To rebuild anyway, run this on each such host first: systemctl disable --now " + r.old.Spec.Units()
 	if r.old.HasSeed(r.old.Spec.DataHosts()[0].Name) {
 		text += "\nTo complete the last rebuild instead, install its remaining bundles from " + r.d.File("bundles")
@@ -258,6 +248,9 @@ func (r *rebuilding) printSteps(backupNotes []string) {
 	r.say("", "Rebuilt "+d.Path+", with the same CA. The hosts' own passwords are new, which locks the old hosts out. Back the directory up again.",
 		"The hosts' bundles hold the data, unencrypted: delete them once they are installed.")
 	printWitnessNote(r.std, &d.Spec)
+	if apply.WasApplied(d) {
+		r.say("", "Run vedette apply, which installs everything. Without ssh:")
+	}
 	if printInstallSteps(r.std, d, d.Spec.HostNames()); len(d.Spec.Instances()) > 1 {
 		r.say("", "Then run vedette apply, which brings the further sets and shards into service. It can also install the bundles.")
 	}

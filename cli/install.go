@@ -23,20 +23,26 @@ import (
 func installCommand(std Streams) *cli.Command {
 	return &cli.Command{
 		Name:         "install",
-		Usage:        "install a bundle from vedette init on this host, and start its services",
-		UsageText:    "vedette install BUNDLE [option ...]",
+		Usage:        "install a bundle from vedette init on this host, or replace its Redis Sentinel",
+		UsageText:    "vedette install BUNDLE [option ...]\nvedette install --over-redis [option ...]\nvedette install --proxy --sentinel HOST:PORT [option ...]",
 		Description:  installDescription,
 		OnUsageError: badUsage,
-		Flags: []cli.Flag{
-			&cli.DurationFlag{Name: "wait", Value: 10 * time.Minute, Usage: "`TIME` to wait for a master, and for this host to synchronize, counted from the last progress"},
+		Flags: append([]cli.Flag{
+			&cli.DurationFlag{Name: "wait", Value: 10 * time.Minute, DefaultText: "10m, or 1m without a bundle", Usage: "`TIME` to wait for a master, and for this host to synchronize, counted from the last progress"},
 			switchFlag("nat", "the bundle's address reaches this host through NAT: listen on all interfaces"),
 			switchFlag("no-start", "install the files, but do not start the services"),
 			&cli.StringFlag{Name: "start-command", DefaultText: "systemctl", Usage: "shell `TEMPLATE` that starts one process, with the placeholders of vedette restart"},
 			&cli.StringFlag{Name: "root", Usage: "install below `DIRECTORY`, for the current user and without systemd"},
-			&cli.IntFlag{Name: "port", DefaultText: strconv.Itoa(bundle.ProxyPort), Usage: "loopback `PORT` of the application bundle's proxy"},
+			&cli.IntFlag{Name: "port", DefaultText: strconv.Itoa(bundle.ProxyPort), Usage: "loopback `PORT` of the local proxy"},
 			&cli.StringFlag{Name: "name", DefaultText: "the master's", Usage: "`NAME` of that proxy or of the backup, if the host has several"},
 			switchFlag("update-units", "without a bundle: add this version's settings to the units of the local proxies"),
-		},
+			switchFlag("over-redis", "without a bundle: replace this host's Redis or Valkey Sentinel or, once all are replaced, protect its servers"),
+			&cli.StringFlag{Name: "only", Usage: "with --over-redis, take only the step for this `KIND` of process: sentinel or server"},
+			&cli.StringFlag{Name: "unit", Usage: "with --over-redis, the systemd `UNIT` of the sentinel, if several run"},
+			switchFlag("dry-run", "with --over-redis, print the steps, and change nothing"),
+			&cli.BoolFlag{Name: "yes", Aliases: []string{"y"}, DisableDefaultText: true, Usage: "with --over-redis, skip the confirmation prompt"},
+			switchFlag("proxy", "without a bundle: install a local proxy for the master of --sentinel"),
+		}, loginFlags()...),
 		Action: func(c *cli.Context) error { return installBundle(c, std) },
 	}
 }
@@ -58,7 +64,17 @@ changed, and a proxy or backup whose deployment was rebuilt at other addresses.
 
     sudo ./vedette install 10.0.0.1.tar
     ssh root@10.0.0.1 vedette install - < vedette-deploy/bundles/10.0.0.1.tar
-    ssh root@app1 vedette install - < vedette-deploy/bundles/application.tar`
+    ssh root@app1 vedette install - < vedette-deploy/bundles/application.tar
+
+With --over-redis, each run takes one step on a host with Redis or Valkey. The first replaces the
+sentinel, waits until all sentinels agree, and undoes itself if that fails. Once all are replaced,
+the next gives the server's unit a parked start and a handover before a stop. Addresses and
+credentials come from sentinel.conf, unless you pass them. vedette uninstall undoes both steps.
+
+With --proxy, it starts a local proxy for any deployment, and stores the given credentials for it.
+
+    sudo vedette install --over-redis
+    sudo vedette install --proxy --sentinel 10.0.0.1:26379 --password-file redis.password`
 
 // hostOptions reads the flags that install and uninstall share.
 func hostOptions(c *cli.Context, std Streams) (o install.Options, err error) {
@@ -83,11 +99,17 @@ func installBundle(c *cli.Context, std Streams) error {
 	switch {
 	case err != nil:
 		return err
-	case c.Bool("update-units") && (c.NArg() > 0 || slices.ContainsFunc([]string{"port", "name", "nat", "start-command"}, c.IsSet)):
+	case c.Bool("over-redis"):
+		return installOverRedis(c, std, o)
+	case slices.ContainsFunc([]string{"only", "unit", "dry-run", "yes"}, c.IsSet):
+		return rejectFlags(c, "applies only to --over-redis", "only", "unit", "dry-run", "yes")
+	case !c.Bool("proxy") && slices.ContainsFunc(credentialNames(), c.IsSet):
+		return rejectFlags(c, "applies only to --over-redis and --proxy", credentialNames()...)
+	case c.Bool("update-units") && (c.NArg() > 0 || slices.ContainsFunc([]string{"port", "name", "nat", "start-command", "proxy"}, c.IsSet)):
 		return usagef("--update-units takes neither a bundle nor its options")
 	case c.Bool("update-units"):
 		return install.UpdateUnits(c.Context, o)
-	case c.NArg() != 1:
+	case c.NArg() != 1 && !c.Bool("proxy"):
 		return usagef("expected one bundle, or - for standard input (see vedette install --help)")
 	case c.Bool("no-start") && c.IsSet("start-command"):
 		return usagef("--no-start cannot be combined with --start-command")
@@ -95,6 +117,11 @@ func installBundle(c *cli.Context, std Streams) error {
 		return usagef("--name is empty")
 	case c.IsSet("port") && (c.Int("port") < 1024 || c.Int("port") > 65535):
 		return usagef("--port must be between 1024 and 65535, since the proxy does not run as root")
+	}
+	o.StartCommand, o.NoStart, o.NAT = c.String("start-command"), c.Bool("no-start"), c.Bool("nat")
+	o.Validate, o.ProxyPort, o.ProxyName = validateConf, c.Int("port"), c.String("name")
+	if c.Bool("proxy") {
+		return installPlainProxy(c, o)
 	}
 	in := std.In
 	if path := c.Args().First(); path != "-" {
@@ -116,8 +143,6 @@ func installBundle(c *cli.Context, std Streams) error {
 	case b.backup != nil && (c.Bool("nat") || c.IsSet("port")):
 		return usagef("--nat and --port do not apply to the backup bundle, whose process has no port")
 	}
-	o.StartCommand, o.NoStart, o.NAT = c.String("start-command"), c.Bool("no-start"), c.Bool("nat")
-	o.Validate, o.ProxyPort, o.ProxyName = validateConf, c.Int("port"), c.String("name")
 	switch {
 	case b.application != nil:
 		return install.RunProxy(c.Context, b.application, o)

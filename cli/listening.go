@@ -12,7 +12,7 @@ import (
 	"strings"
 )
 
-// localProcess is another process of this binary.
+// localProcess is another process of this binary, or of Redis.
 type localProcess struct {
 	// pid is its process ID in its own PID namespace, as INFO reports it.
 	pid   string
@@ -38,16 +38,29 @@ func (p *localProcess) mayRelay() bool { return p.isSentinel() || p.subcommand()
 
 // localProcesses returns the other processes of this binary that listen on TCP ports, according to /proc.
 // In a container, this finds the server regardless of its port.
-func localProcesses() (list []localProcess) {
+func localProcesses() []localProcess {
 	self, err := os.Readlink("/proc/self/exe")
 	if err != nil {
 		return nil
 	}
+	return listeningProcesses(func(exe string) bool { return isSameProgram(exe, self) })
+}
+
+// localRedisServers returns the Redis and Valkey processes that listen on port, or have the ID pid. Debian's
+// redis-server is a link to redis-check-rdb.
+func localRedisServers(port, pid string) []localProcess {
+	return slices.DeleteFunc(listeningProcesses(func(exe string) bool { return redisProgram(exe) != "" }), func(p localProcess) bool {
+		return p.pid != pid && !slices.ContainsFunc(p.addrs, func(addr string) bool { return strings.HasSuffix(addr, ":"+port) })
+	})
+}
+
+// listeningProcesses returns the other processes that listen on TCP ports, and whose executable matches.
+func listeningProcesses(matches func(exe string) bool) (list []localProcess) {
 	listeners := listeningSockets()
 	exes, _ := filepath.Glob("/proc/[0-9]*/exe")
 	for _, exe := range exes {
 		dir := filepath.Dir(exe)
-		if to, err := os.Readlink(exe); err != nil || !isSameProgram(to, self) || filepath.Base(dir) == strconv.Itoa(os.Getpid()) {
+		if to, err := os.Readlink(exe); err != nil || !matches(to) || filepath.Base(dir) == strconv.Itoa(os.Getpid()) {
 			continue
 		}
 		var addrs []string

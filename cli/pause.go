@@ -51,14 +51,24 @@ Manual failovers still work. If NAME is a supervised Redis Cluster, all its shar
 
 func resumeCommand(std Streams) *cli.Command {
 	return masterCommand(cli.Command{
-		Name:        "resume",
-		Usage:       "resume automatic failovers",
-		UsageText:   "vedette resume [NAME] [option ...]",
-		Description: "Ends a pause started with vedette pause.\n\n    vedette resume mymaster",
-	}, nil, func(c *cli.Context, d *admin.Deployment) error {
+		Name:      "resume",
+		Usage:     "resume automatic failovers",
+		UsageText: "vedette resume [NAME] [--standby-not-promoted] [option ...]",
+		Description: `Ends a pause started with vedette pause.
+
+    vedette resume mymaster
+
+With --standby-not-promoted, it instead lets a site serve that has had a cold start and cannot reach its
+distant standby. If the standby was promoted after all, the writes that this site then accepts are lost.`,
+	}, []cli.Flag{
+		&cli.BoolFlag{Name: "standby-not-promoted", Usage: "end the wait of confirm-cold-start"},
+	}, func(c *cli.Context, d *admin.Deployment) error {
 		masters, err := inspectMasters(c, d)
 		if err != nil {
 			return err
+		}
+		if c.Bool("standby-not-promoted") {
+			return confirmSite(c, std, d, &masters[0])
 		}
 		for i := range masters {
 			m := &masters[i]
@@ -69,6 +79,15 @@ func resumeCommand(std Streams) *cli.Command {
 		}
 		return nil
 	})
+}
+
+// confirmSite ends the wait of confirm-cold-start.
+func confirmSite(c *cli.Context, std Streams, d *admin.Deployment, m *admin.Master) error {
+	if err := d.Propose(c.Context, m.Source, "SENTINEL", "RESUME", m.Name, "STANDBY-NOT-PROMOTED"); err != nil {
+		return withAuthHint(err)
+	}
+	printLinef(std.Out, "The active site of %s is confirmed.", admin.Printable(m.Name))
+	return nil
 }
 
 // propose sends SENTINEL PAUSE or RESUME to one sentinel, which replicates the change to its peers.

@@ -15,6 +15,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/vedette-ha/vedette/cli/internal/daemon"
+	"github.com/vedette-ha/vedette/cli/internal/deployfile"
 	"github.com/vedette-ha/vedette/internal/admin"
 	"github.com/vedette-ha/vedette/internal/proxyproto"
 	"github.com/vedette-ha/vedette/internal/tlsconfig"
@@ -72,6 +73,8 @@ func proxyFlags() []cli.Flag {
 		&cli.StringFlag{Name: "announce-host", DefaultText: "the address that the client used", Usage: "`HOST` at which clients reach --shard-ports"},
 		&cli.StringFlag{Name: "sets", DefaultText: "none", Usage: "`FILE` with the options of one set per line"},
 		&cli.StringSliceFlag{Name: "bind", Usage: "listen on `ADDRESS,...`; 0.0.0.0 accepts remote clients (default: loopback only)"},
+		&cli.StringSliceFlag{Name: "container-address", EnvVars: []string{"VEDETTE_PROXY_CONTAINER_ADDRESS"},
+			Usage: "also listen on `IP,...` for this host's containers, as on Docker's bridge; it need not exist yet"},
 		&cli.StringFlag{Name: "unixsocket", DefaultText: "none", Usage: "also listen on the Unix socket at `PATH`, without TLS"},
 		&cli.StringFlag{Name: "unixsocketperm", Value: "700", Usage: "octal `MODE` of --unixsocket"},
 		&cli.IntFlag{Name: "read-port", DefaultText: "none", Usage: "`PORT` for reads from replicas, or from the master if no replica is eligible"},
@@ -166,6 +169,12 @@ func proxyOptions(c *cli.Context, a admin.Access) (proxy.Options, error) {
 		return o, usagef("--announce-host requires --shard-ports (see vedette proxy --help)")
 	}
 	o.UnixSocket, o.UnixSocketPerm = c.String("unixsocket"), os.FileMode(perm)
+	for _, addr := range c.StringSlice("container-address") {
+		if err := deployfile.CheckContainerAddress(addr); err != nil {
+			return o, usagef("--container-address: %v", err)
+		}
+		o.ContainerAddresses = append(o.ContainerAddresses, addr)
+	}
 	if len(o.Bind) == 0 {
 		o.Bind = []string{"127.0.0.1", "-::1"}
 	}

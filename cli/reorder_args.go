@@ -12,7 +12,7 @@ import (
 // cli and server, are not reordered.
 func optionsFirst(app *cli.App, args []string) []string {
 	anyOrder := []string{"why", "history", "failover", "pause", "resume", "acknowledge", "check", "check-aof", "check-rdb", "rdb", "drill", "cluster", "migrate", "backup", "restore",
-		"config", "user", "rotate-password", "rotate", "init", "install", "restart"}
+		"quarantine", "config", "user", "rotate-password", "rotate", "init", "install", "restart"}
 	if len(args) < 3 || !slices.Contains(anyOrder, args[1]) {
 		return args
 	}

@@ -1,6 +1,8 @@
 package cli
 
 import (
+	"cmp"
+	"context"
 	"os"
 	"path/filepath"
 	"slices"
@@ -9,6 +11,8 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/vedette-ha/vedette/cli/internal/gate"
+	"github.com/vedette-ha/vedette/cli/internal/host"
 	"github.com/vedette-ha/vedette/cli/internal/rolling"
 	"github.com/vedette-ha/vedette/cli/internal/service"
 	"github.com/vedette-ha/vedette/internal/admin"
@@ -49,9 +53,10 @@ data files, and a newly installed binary.
 With NAME, only the servers of that master or supervised cluster are restarted.
 
 By default it runs "systemctl restart vedette-server" or "vedette-sentinel", through ssh for
-other hosts. --command replaces that. In it, {host}, {port}, {role} (server or sentinel),
-{service} (the unit, which for further sets and shards is vedette-server-NAME) and {name} (the
-host's first DNS label) stand for the process.
+other hosts, with the ssh keys of the vedette.yaml that belongs to the profile. --command
+replaces that. In it, {host}, {port}, {role} (server or sentinel), {service} (the unit, which for
+further sets and shards is vedette-server-NAME) and {name} (the host's first DNS label) stand for
+the process.
 
     vedette restart --dry-run
     vedette restart --ssh-user deploy --yes
@@ -60,13 +65,14 @@ host's first DNS label) stand for the process.
 
 func rollingRestart(c *cli.Context, selected *admin.Deployment, std Streams) error {
 	o := rolling.Options{
-		Policy: rolling.Policy{Master: selected.Access().Master, Only: c.String("only"), Hosts: c.StringSlice("host"),
-			AllowDowntime: c.Bool("allow-downtime"), Ignore: c.StringSlice("ignore")},
-		Manager: service.Manager{Template: c.String("command"), SSHUser: c.String("ssh-user")},
-		Wait:    c.Duration("wait"), StateDir: stateDir(), All: c.Bool("all"), DryRun: c.Bool("dry-run"), Progress: linePrinter(std),
+		Options: gate.Options{Wait: c.Duration("wait"), Progress: linePrinter(std),
+			Policy: gate.Policy{Master: selected.Access().Master, Only: c.String("only"), Hosts: c.StringSlice("host"),
+				AllowDowntime: c.Bool("allow-downtime"), Ignore: c.StringSlice("ignore")}},
+		StateDir: stateDir(), All: c.Bool("all"), DryRun: c.Bool("dry-run"),
 		Confirm: func() bool { return c.Bool("yes") || confirm(std)("Restart? [y/N] ") },
 	}
-	if err := checkRestartOptions(&o); err != nil {
+	manager, err := serviceManager(c)
+	if o.Manager, err = manager, cmp.Or(checkGateOptions(&o.Options), err); err != nil {
 		return usagef("%s (see vedette restart --help)", err)
 	}
 	if in, ok := std.In.(*os.File); ok && !screen.IsTerminal(in) && !c.Bool("yes") && !o.DryRun {
@@ -82,7 +88,7 @@ func rollingRestart(c *cli.Context, selected *admin.Deployment, std Streams) err
 	return rolling.Run(c.Context, d, o)
 }
 
-func checkRestartOptions(o *rolling.Options) error {
+func checkGateOptions(o *gate.Options) error {
 	for _, kind := range o.Ignore {
 		if !diagnosis.Kind(kind).Known() {
 			return usagef("--ignore: %q is not a kind of finding; vedette status --json shows the kinds", kind)
@@ -93,13 +99,44 @@ func checkRestartOptions(o *rolling.Options) error {
 		return usagef("--only requires sentinels, replicas or servers; got %q", o.Only)
 	case o.Wait <= 0:
 		return usagef("--wait must be positive")
-	case o.Manager.Template != "" && o.Manager.SSHUser != "":
-		return usagef("--ssh-user has no effect with --command")
-	case o.Manager.Template != "" && strings.TrimSpace(o.Manager.Template) == "":
-		return usagef("--command is empty")
 	}
-	_, err := service.Expand(o.Manager.Template, service.Process{Role: service.Server, Addr: defaultSentinel})
-	return err
+	return nil
+}
+
+// serviceManager returns what --command and --ssh-user select.
+func serviceManager(c *cli.Context) (rolling.Manager, error) {
+	switch template, user := c.String("command"), c.String("ssh-user"); {
+	case template != "" && user != "":
+		return nil, usagef("--ssh-user has no effect with --command")
+	case template != "" && strings.TrimSpace(template) == "":
+		return nil, usagef("--command is empty")
+	case template != "":
+		_, err := service.Expand(template, service.Process{Role: service.Server, Addr: defaultSentinel})
+		return rolling.Template(template), err
+	case user != "" && service.CheckInert("user name", user) != nil:
+		return nil, service.CheckInert("user name", user)
+	}
+	file, _ := fileOfCommand(c)
+	return rolling.Systemd(func(ctx context.Context, name string) *host.Host {
+		if service.IsLocal(ctx, name) {
+			return hostPool(c).Host(host.Address{})
+		}
+		address := memberAddress(file, name)
+		if user := c.String("ssh-user"); user != "" {
+			address.User, address.Destination = user, withoutUser(address.Destination)
+		}
+		return hostPool(c).Host(address)
+	}), nil
+}
+
+// withoutUser returns a destination of ssh without its user.
+func withoutUser(destination string) string {
+	rest, isURL := strings.CutPrefix(destination, "ssh://")
+	rest = rest[strings.LastIndex(rest, "@")+1:]
+	if isURL {
+		return "ssh://" + rest
+	}
+	return rest
 }
 
 // stateDir returns the user's directory for state that outlives a command, or "" if there is none.

@@ -18,13 +18,15 @@ func restoreCommand(std Streams) *cli.Command {
 		Name:      "restore",
 		Usage:     "restore a backup into a running deployment, or for a new server",
 		UsageText: "vedette restore SOURCE [--at TIME] [--match PATTERN] [--to-dir DIRECTORY] [option ...]",
-		Description: `SOURCE is a backup location (see vedette backup) or an RDB file. The restore verifies the data,
-shows what it will replace, and asks. By default it replaces the whole dataset of the master that the
-sentinels name with the latest data, after saving a rescue file. Clients get -LOADING meanwhile.
+		Description: `SOURCE is a set of vedette.yaml, a backup location (see vedette backup) or an RDB file. If only
+one set has a backup, it may be omitted. The restore verifies the data, shows what it will replace, and
+asks. By default it replaces the whole dataset of the master that the sentinels name with the latest
+data, after saving a rescue file. Clients get -LOADING meanwhile.
 
 An interrupted restore leaves the old data or the new, and can be run again. Keys whose TTL has
 passed stay expired.
 
+    vedette restore orders
     vedette restore /var/backups/vedette
     vedette restore s3://backups/orders --at 2026-03-01T14:05:00Z
     vedette restore s3://backups/orders --at "10m ago" --match 'cart:*'

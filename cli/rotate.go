@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -28,15 +29,15 @@ func rotateCommand(std Streams) *cli.Command {
 		UsageText:    "vedette rotate admin|internal [--finish] [option ...]\nvedette rotate ca [--reissue|--finish] [option ...]\nvedette rotate",
 		Description:  rotateDescription,
 		OnUsageError: badUsage,
-		Flags: []cli.Flag{
+		Flags: append([]cli.Flag{
 			&cli.StringFlag{Name: "dir", Value: "vedette-deploy", EnvVars: []string{"VEDETTE_DEPLOY_DIR"}, Usage: "deployment `DIRECTORY`"},
 			switchFlag("reissue", "with ca, issue all certificates from the new CA"),
 			switchFlag("finish", "revoke the old passwords or the old CA"),
-			switchFlag("ssh", "install the hosts' bundles with: "+sshInstall),
+			switchFlag("ssh", "install the hosts' bundles over ssh: as root, or as vedette.yaml says"),
 			&cli.StringFlag{Name: "install-command", Usage: "shell `TEMPLATE` that installs the bundle on its standard input on {host}, instead of --ssh"},
 			&cli.DurationFlag{Name: "wait", Value: 30 * time.Second, Usage: "`TIME` to wait for processes to report an installed bundle"},
 			switchFlag("force", "continue although a proxy, the backup host or a process outside the directory may be locked out"),
-		},
+		}, teamFlags()...),
 		Action: func(c *cli.Context) error { return runRotate(c, std) },
 	}
 }
@@ -76,7 +77,7 @@ func runRotate(c *cli.Context, std Streams) error {
 	case c.Bool("finish"):
 		o.Step = bundle.StepRevoke
 	}
-	d, unlock, err := lockDeployment(c.String("dir"))
+	d, unlock, err := lockForChange(c, std)
 	if err != nil {
 		return err
 	}
@@ -111,17 +112,26 @@ func runRotate(c *cli.Context, std Streams) error {
 	return printRotationResult(c, std, d, o.Kind, lagging)
 }
 
-// lockDeployment opens a deployment directory, and keeps other commands from changing it.
-func lockDeployment(path string) (d *bundle.Directory, unlock func(), err error) {
+// lockDirectory keeps other commands from changing a deployment directory, if that exists.
+func lockDirectory(path string) (unlock func(), err error) {
 	lock, err := os.Open(path)
 	if err == nil && errors.Is(syscall.Flock(int(lock.Fd()), syscall.LOCK_EX|syscall.LOCK_NB), syscall.EWOULDBLOCK) {
 		lock.Close()
-		return nil, nil, fmt.Errorf("another vedette rotate, init or apply is using %s", path)
+		return nil, fmt.Errorf("another vedette rotate, init or apply is using %s", path)
+	}
+	return func() { lock.Close() }, nil
+}
+
+// lockDeployment opens and locks a deployment directory.
+func lockDeployment(path string) (d *bundle.Directory, unlock func(), err error) {
+	if unlock, err = lockDirectory(path); err != nil {
+		return nil, nil, err
 	}
 	if d, err = bundle.Open(path); err == nil {
-		return d, func() { lock.Close() }, nil
+		return d, unlock, nil
 	}
-	if lock.Close(); errors.Is(err, bundle.ErrNoDeployment) {
+	unlock()
+	if errors.Is(err, bundle.ErrNoDeployment) {
 		err = fmt.Errorf("%w; name the directory that vedette init created with --dir", err)
 	}
 	return nil, nil, err
@@ -131,7 +141,7 @@ func lockDeployment(path string) (d *bundle.Directory, unlock func(), err error)
 func bundleInstaller(c *cli.Context, std Streams, d *bundle.Directory) (func(context.Context, string) error, error) {
 	template := c.String("install-command")
 	if c.Bool("ssh") {
-		template = sshInstall
+		return sshInstaller(c, std, d), nil
 	} else if !c.IsSet("install-command") {
 		return nil, nil
 	}
@@ -155,6 +165,19 @@ func bundleInstaller(c *cli.Context, std Streams, d *bundle.Directory) (func(con
 		cmd.Stdin, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = archive, std.Out, std.Err, time.Second
 		return cmd.Run()
 	}, nil
+}
+
+func sshInstaller(c *cli.Context, std Streams, d *bundle.Directory) func(context.Context, string) error {
+	file := managingFile(d.Path)
+	return func(ctx context.Context, name string) error {
+		address := memberAddress(file, name)
+		if file == nil || !apply.WasApplied(d) { // the file of init says nothing about ssh
+			address.User = cmp.Or(address.User, "root")
+		}
+		h := hostPool(c).Host(address)
+		h.Progress = linePrinter(std)
+		return h.Install(ctx, "vedette", d.BundlePath(name))
+	}
 }
 
 // rotateLine returns the command that performs a step, with the options of this one.

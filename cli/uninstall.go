@@ -4,16 +4,20 @@ import (
 	"cmp"
 	"errors"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/vedette-ha/vedette/cli/internal/adopt"
+	"github.com/vedette-ha/vedette/cli/internal/adopt/plan"
 	"github.com/vedette-ha/vedette/cli/internal/apply"
 	"github.com/vedette-ha/vedette/cli/internal/deployfile"
 	"github.com/vedette-ha/vedette/cli/internal/install"
 	"github.com/vedette-ha/vedette/cli/internal/service"
+	"github.com/vedette-ha/vedette/internal/reference/bundle"
 )
 
 func uninstallCommand(std Streams) *cli.Command {
@@ -24,8 +28,8 @@ func uninstallCommand(std Streams) *cli.Command {
 		Description:  uninstallDescription,
 		OnUsageError: badUsage,
 		Before:       optionsOnly,
-		Flags: append([]cli.Flag{
-			&cli.StringFlag{Name: "only", Usage: "remove only one `KIND` of bundle: host, proxy or backup"},
+		Flags: slices.Concat([]cli.Flag{
+			&cli.StringFlag{Name: "only", Usage: "remove only one `KIND`: host, proxy or backup; over Redis, server or sentinel"},
 			&cli.StringFlag{Name: "name", Usage: "remove only the proxy or backup with this `NAME`"},
 			&cli.StringFlag{Name: "deployment", Usage: "remove only the bundles of the deployment with this `ID`, from its deployment.json"},
 			switchFlag("purge", "also delete the data, the processes' configuration and the units' drop-ins"),
@@ -35,7 +39,8 @@ func uninstallCommand(std Streams) *cli.Command {
 			&cli.DurationFlag{Name: "wait", Value: 10 * time.Minute, Usage: "`TIME` to wait for each service to stop"},
 			&cli.StringFlag{Name: "root", Usage: "remove the installation below `DIRECTORY`"},
 			switchFlag("all-hosts", "uninstall the deployment of vedette.yaml from all its hosts, over ssh"),
-		}, deploymentFileFlags()...),
+			switchFlag("force", "over Redis: remove the units without asking the deployment, and do not start Redis Sentinel"),
+		}, deploymentFileFlags(), loginFlags("master")),
 		Action: func(c *cli.Context) error {
 			switch {
 			case c.Bool("all-hosts"):
@@ -55,12 +60,16 @@ Backups and the binary always stay. The command can be run again at any time.
 The deployment still counts this host as a member, until you remove it from vedette.yaml or run
 vedette init --remove.
 
+After vedette install --over-redis, it removes the server's drop-in, and starts the Redis Sentinel
+again with the current masters. It refuses that in no-loss mode, and while a server on another host
+would start parked, so first run it with --only server on each host.
+
     sudo vedette uninstall
     ssh root@app1 vedette uninstall --only proxy --yes
     vedette uninstall --all-hosts`
 
 func uninstallEverywhere(c *cli.Context, std Streams) error {
-	for _, flag := range []string{"only", "name", "deployment", "keep-config", "root"} {
+	for _, flag := range []string{"only", "name", "deployment", "keep-config", "root", "force"} {
 		if c.IsSet(flag) {
 			return usagef("--%s cannot be combined with --all-hosts", flag)
 		}
@@ -71,7 +80,7 @@ func uninstallEverywhere(c *cli.Context, std Streams) error {
 	}
 	defer in.unlock()
 	o := applyOptions(c, std, "Uninstall?")
-	o.File, o.Uninstall, o.Purge = in.file, true, c.Bool("purge")
+	o.File, o.Team, o.Uninstall, o.Purge = in.file, in.team, true, c.Bool("purge")
 	r, err := apply.Run(c.Context, in.dir, o)
 	if setResult(c, r); err == nil && r.Changed && !o.DryRun {
 		printLinef(std.Out, "Uninstalled. The binaries, the backups and %s stay. To install the deployment again: %s", in.dir.Path, in.command)
@@ -83,6 +92,11 @@ func uninstallHere(c *cli.Context, std Streams) error {
 	removal, err := planRemoval(c, std)
 	if err != nil {
 		return err
+	}
+	if selectsAdoption(c) && adopt.Installed() {
+		if err := uninstallOverRedis(c, std); err != nil || len(removal.Steps) == 0 {
+			return err
+		}
 	}
 	if len(removal.Steps) == 0 {
 		printLinef(std.Out, "Nothing to uninstall.")
@@ -98,6 +112,11 @@ func uninstallHere(c *cli.Context, std Streams) error {
 	return nil
 }
 
+// selectsAdoption reports whether the options include what vedette install --over-redis has installed.
+func selectsAdoption(c *cli.Context) bool {
+	return slices.Contains([]string{"", plan.OnlyServer, plan.OnlySentinel}, c.String("only")) && !slices.ContainsFunc([]string{"name", "deployment", "root"}, c.IsSet)
+}
+
 func planRemoval(c *cli.Context, std Streams) (*install.Removal, error) {
 	for _, flag := range []string{"only", "name", "deployment"} {
 		if c.IsSet(flag) && c.String(flag) == "" { // an unset shell variable must not select everything
@@ -105,9 +124,11 @@ func planRemoval(c *cli.Context, std Streams) (*install.Removal, error) {
 		}
 	}
 	s := install.Scope{Kind: c.String("only"), Name: c.String("name"), Deployment: c.String("deployment"), KeepConfig: c.Bool("keep-config"), Purge: c.Bool("purge")}
+	_, noBundle := os.Stat(filepath.Join(bundle.ConfigDir, bundle.ManifestFile))
+	overRedis := selectsAdoption(c) && noBundle != nil
 	switch {
-	case !slices.Contains([]string{"", install.Host, service.Proxy, service.Backup}, s.Kind):
-		return nil, usagef("--only must be host, proxy or backup; got %q", s.Kind)
+	case !slices.Contains([]string{"", install.Host, service.Proxy, service.Backup}, s.Kind) && !overRedis:
+		return nil, usagef("--only must be host, proxy or backup, or server or sentinel over Redis; got %q", s.Kind)
 	case s.Kind == install.Host && s.Name != "":
 		return nil, usagef("--name applies only to a proxy or a backup")
 	case s.Purge && s.KeepConfig:

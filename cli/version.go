@@ -13,7 +13,7 @@ import (
 
 // release is the release number. buildVersion appends the VCS revision. TestFormatsMatchTheRelease requires a new one
 // when a stored format or feature level changes.
-const release = "0.3.0"
+const release = "0.4.0"
 
 // buildVersion returns the release with its commit date and revision, such as 0.2.0+20261218.b9d31cd3.
 // It appears in INFO, the startup log and `vedette version`.

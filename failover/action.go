@@ -78,6 +78,12 @@ type (
 		Commands [][]string
 		Verify   bool
 	}
+	// OrderRestart tells a data node to restart if it is still executing the request that its heartbeats name. The
+	// order goes out on the connection of the heartbeats, because the node reads no other. Delivery is best effort.
+	OrderRestart struct {
+		Node    Node
+		Request string // ID
+	}
 	// Report tells the sentinel To whether this one considers a master down. An empty To addresses all
 	// peers except Redis Sentinels. Delivery is best effort, because reports are repeated.
 	Report struct {
@@ -86,6 +92,8 @@ type (
 		Addr   Addr
 		Epoch  uint64
 		Down   bool
+		// CanPause means that the master accepts no new connections, but still responds to this sentinel.
+		CanPause bool `json:",omitzero"`
 	}
 	// AskMasterDown sends SENTINEL IS-MASTER-DOWN-BY-ADDR with run ID * to a peer. The result is a
 	// PeerReport.
@@ -189,6 +197,8 @@ const (
 	PurposeCopies      = commands.PurposeCopies
 	PurposeGuard       = commands.PurposeGuard
 	PurposeRelease     = commands.PurposeRelease
+	PurposeQuarantine  = commands.PurposeQuarantine
+	PurposeCheck       = commands.PurposeCheck
 	PurposeShard       = commands.PurposeShard
 )
 
@@ -225,3 +235,4 @@ func (RunScript) isAction()     {}
 func (RunCheck) isAction()      {}
 func (Rewrite) isAction()       {}
 func (TendCluster) isAction()   {}
+func (OrderRestart) isAction()  {}

@@ -84,6 +84,7 @@ func (m *Machine) handleRestored(ev Restored) {
 	m.log, m.stored = ev.State.Clone(), nil
 	if !m.log.Formed() { // this sentinel has left its cluster
 		m.local, m.log = m.log, &Agreed{}
+		m.keepPassiveSwitches()
 	}
 	if ev.Replayed {
 		m.replaying = true
@@ -152,6 +153,8 @@ func (m *Machine) afterApply(c Command, r Result) {
 	case Confirm:
 		m.syncWatch(b.Name, c)
 		m.onConfirm(m.watch(b.Name), b)
+	case state.RecordIncident, LiftQuarantine, ExemptJob:
+		m.onQuarantineChange(c)
 	case NewEpoch:
 	default:
 		m.syncWatch(c.Master(), c)

@@ -121,7 +121,7 @@ func (m *Machine) confirmation(w *watch, outcome string) Confirm {
 		b.Outcome = topology.Restored
 	case outcome == "":
 		b.Lineage.Provisional, b.Lineage.Presumed = l.Provisional, l.Presumed
-	case w.RestartedCleanly(n), w.judge.InSyncMember(n) && len(w.judge.Rivals(n)) == 0:
+	case w.RestartedCleanly(n), w.restartedFromFinalSnapshot(n), w.judge.InSyncMember(n) && len(w.judge.Rivals(n)) == 0:
 	default:
 		b.Outcome, b.Loss, b.Lineage.Provisional = outcome, w.judge.KnownLoss(n), w.judge.NewerDataMayExist(n)
 	}
@@ -142,8 +142,12 @@ func (m *Machine) AcceptData(name string, addr Addr) (Body, error) {
 	switch {
 	case w == nil || !m.names.SameAddr(addr, w.Agreed.Addr):
 		return nil, nil
-	case !m.masterInfoCurrent(w):
+	case w.Agreed.Voting != nil && w.Master.SDown.Down:
+		return nil, errors.New("in no-loss mode over Redis, use SENTINEL FAILOVER with ACCEPT-DATA-LOSS and TO")
+	case !m.masterInfoCurrent(w) && !(w.Master.Info.Parked() && w.HasCurrentInfo(w.Master)): // a parked one is then reinstated
 		return nil, errors.New("the server is not reachable, is still loading, or has the role of a replica")
+	case w.judge.AwaitsSiteConfirmation():
+		return nil, errors.New("the standby site may have been promoted; see SENTINEL WHY")
 	case w.Displaced() && w.IdentifyInCluster(w.Master) != monitor.Member:
 		return nil, errors.New("a node of another shard has the master's address")
 	case w.Agreed.NoLossEnforced() && m.quorum.PreLineage:

@@ -165,6 +165,8 @@ type (
 		Addr   Addr
 		Epoch  uint64 // config-epoch
 		Down   bool
+		// CanPause is as in [Report].
+		CanPause bool `json:",omitzero"`
 		// Solicited marks a reply to [AskMasterDown].
 		Solicited bool
 	}
@@ -287,6 +289,11 @@ type (
 		SiteStopped bool `json:",omitzero"`
 		refreshed   bool // INFO was already refreshed for this request
 	}
+	// Draining is like [FailoverRequest.Drain] for a planned failover that this sentinel has just taken over.
+	Draining struct {
+		At     time.Time
+		Master string
+	}
 	// Drained reports that the master's proxies hold new requests, or cannot be made to.
 	Drained struct {
 		At     time.Time
@@ -363,6 +370,7 @@ func (e FailoverRequest) when() time.Time { return e.At }
 func (e CheckDone) when() time.Time       { return e.At }
 func (e Resolved) when() time.Time        { return e.At }
 func (e SetHostnames) when() time.Time    { return e.At }
+func (e Draining) when() time.Time        { return e.At }
 func (e Drained) when() time.Time         { return e.At }
 func (e SetTimers) when() time.Time       { return e.At }
 

@@ -26,7 +26,9 @@ func (m *Machine) Facts(now time.Time, name string) *topology.Set {
 		Contested: slices.Contains(m.quorum.Contested, name), Foreign: m.quorum.Strangers,
 		NotInForce: m.NotInForce(name), Copies: m.noLossFacts(w), Sentinels: m.sentinelFacts(now, w),
 		Zones: w.Settings().ZoneRules(), Detection: w.Detection(), Migration: state.MigrationInto(m.state, &w.Agreed).Status(),
+		Quarantine: w.Quarantine().Status(m.agreedTime(now)),
 	}
+	f.ColdStart, f.Voting = w.coldStartFacts(), w.voters.Describe()
 	if w.Agreed.Shard != nil {
 		f.Cluster = w.Agreed.Shard.Cluster
 	}
@@ -41,7 +43,8 @@ func (m *Machine) Facts(now time.Time, name string) *topology.Set {
 		f.Next = m.displayAddr(best.ID.Addr)
 	} else if best := w.judge.Best(promotion.Request{Wanted: Wanted{AcceptLoss: true}}); w.Master.SDown.Down && best != nil {
 		f.Careless, f.ReplicaNewer = true, w.Newer(w.DataOf(best), w.DataOf(w.Master))
-		if due := w.judge.DataDue(w.judge.MissingServerTimeout(), nil); !w.Agreed.NoLossEnforced() && !w.judge.Ambiguous() {
+		due := w.judge.DataDue(w.judge.MissingServerTimeout(), nil)
+		if !w.Agreed.NoLossEnforced() && w.Agreed.Voting == nil && !w.judge.Ambiguous() {
 			f.CarelessIn = max(0, due.Sub(now))
 		}
 	}
@@ -49,11 +52,18 @@ func (m *Machine) Facts(now time.Time, name string) *topology.Set {
 		f.Running = m.attemptFacts(c)
 		f.Running.Since = m.since(now, time.Time{}, c.Started)
 	}
-	if f.Next == "" {
+	if f.Next == "" && f.Voting == nil {
 		m.awaitedFacts(now, f, w)
 	}
 	m.historyFacts(f, w)
+	f.OverRedis = w.overRedis()
 	return f
+}
+
+// overRedis reports whether all servers whose version is known are Redis or Valkey servers, and there is one.
+func (w *watch) overRedis() bool {
+	return slices.ContainsFunc(w.Servers, func(n *monitor.Server) bool { return n.Info.Version != "" }) &&
+		!slices.ContainsFunc(w.Servers, func(n *monitor.Server) bool { return n.Info.Vedette })
 }
 
 // awaitedFacts lists the servers with possibly newer data that delay the best candidate's promotion.
@@ -108,6 +118,9 @@ func (m *Machine) serverFacts(now time.Time, w *watch, n *monitor.Server) topolo
 	if n.Info.NoLoss.On && n.HasLiveInfo() {
 		s.CopyID = n.Info.NoLoss.Copy
 	}
+	start, _ := w.Agreed.StartOf(n.ID.Addr)
+	s.StartsParked = start.Parked
+	s.Stuck = w.containment.Describe(n)
 	if n == w.Master {
 		if n.Up && w.judge.LacksAckedWrites(n) {
 			s.Copy = topology.CopyLost
@@ -219,7 +232,7 @@ func (m *Machine) sentinelFacts(now time.Time, w *watch) []topology.Sentinel {
 		p := s.Peer
 		one := topology.Sentinel{Addr: m.sentinelName(p.ID), ID: p.ID, Up: p.Up, Down: s.SDown.Down, Refusal: p.Refusal, Text: p.Certificate,
 			Refused: !p.Up && p.Fault == FaultRefused, ClockOff: m.quorum.Clocks[p.ID],
-			Unproven: p.Up && slices.Contains(m.quorum.Lacking, p.ID), NonVoter: !p.Foreign && m.lacksVote(p.ID)}
+			Unproven: p.Up && slices.Contains(m.quorum.Lacking, p.ID), NonVoter: !p.Foreign && m.lacksVote(p.ID), Redis: p.Foreign}
 		if !p.AwaitingSince.IsZero() {
 			one.Silent = now.Sub(p.AwaitingSince)
 		}
@@ -240,7 +253,9 @@ func (m *Machine) noLossFacts(w *watch) *topology.Copies {
 	}
 	c := &topology.Copies{State: state, Need: w.Settings().Copies(), Prefer: w.Settings().PreferAvailability,
 		NeverLed: w.noLoss.HighestTerm() == 0, Led: w.Agreed.NoLossActive(), OtherZone: w.Settings().OtherZone, Consistency: w.Settings().PreferConsistency}
-	if w.Agreed.Safety != nil {
+	if v := w.voters.Describe(); v != nil {
+		c.Have = len(v.Voters())
+	} else if w.Agreed.Safety != nil {
 		c.Have = len(w.Agreed.Safety.Set)
 	}
 	if noLoss := &w.Master.Info.NoLoss; noLoss.Copy != "" && !noLoss.On {
@@ -251,7 +266,7 @@ func (m *Machine) noLossFacts(w *watch) *topology.Copies {
 
 // outOfSyncCode returns the diagnosis code for why a replica is not in the in-sync set, or "" if it is.
 func (m *Machine) outOfSyncCode(w *watch, n *monitor.Server) string {
-	if !w.Settings().NoLoss {
+	if !w.Settings().NoLoss || w.Agreed.Voting != nil {
 		return ""
 	}
 	if w.Agreed.NoLossEnforced() && n.Up && !n.InfoAt.IsZero() && w.Master.SDown.Down {

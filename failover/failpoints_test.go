@@ -12,3 +12,9 @@ import (
 func TestFailpointsAreFound(t *testing.T) {
 	failpoint.TellAll.MustBeFound(t, "^TestScripts$")
 }
+
+func TestFailpointsOfTheVotersAreFound(t *testing.T) {
+	for _, bug := range []failpoint.Bug{failpoint.NoParking, failpoint.LowestOffset, failpoint.OneVoter, failpoint.RestartedVoter, failpoint.UnconfirmedLink} {
+		bug.MustBeFound(t, "^(TestVotersUnderRandomFaults|TestRestartedMemberDoesNotVote)$")
+	}
+}

@@ -5,6 +5,8 @@ import (
 
 	"github.com/vedette-ha/vedette/failover/internal/commands"
 	"github.com/vedette-ha/vedette/failover/internal/monitor"
+	"github.com/vedette-ha/vedette/failover/internal/promotion"
+	"github.com/vedette-ha/vedette/internal/topology"
 )
 
 // This file turns the requests of the components into Actions.
@@ -41,7 +43,8 @@ func (h host) SayHello(id Node, command string, about *Master) {
 }
 
 func (h host) Report(to string, about *Master, down bool) {
-	h.m.emit(Report{To: to, Master: about.Name, Addr: about.Addr, Epoch: about.ConfigEpoch, Down: down})
+	canPause := down && h.m.watch(about.Name).Master.ServesOldClients()
+	h.m.emit(Report{To: to, Master: about.Name, Addr: about.Addr, Epoch: about.ConfigEpoch, Down: down, CanPause: canPause})
 }
 
 func (h host) AskMasterDown(to string, about *Master) {
@@ -67,8 +70,11 @@ func handshake(s *Settings) Greeting {
 func (w *watch) Send(n *monitor.Server, p Purpose, verifyLeader bool, commands ...[]string) uint64 {
 	w.m.seq++
 	w.m.emit(Send{Node: n.ID, Seq: w.m.seq, Purpose: p, Commands: commands, Verify: verifyLeader})
+	w.voters.Sent(n, p, w.m.seq)
 	return w.m.seq
 }
+
+func (w *watch) MayChangeRole(n *monitor.Server) bool { return w.voters.MayChangeRole(n) }
 
 // RetryDue rate-limits a command: it reports whether *due has passed and, if so, moves it to the next retry.
 func (w *watch) RetryDue(due *time.Time) bool {
@@ -93,6 +99,16 @@ func (w *watch) HasPreFailoverScript() bool { return w.m.scripts[w.Name].PreFail
 
 // MayStart reports whether this sentinel may propose an automatic failover now. If not, it records why.
 func (w *watch) MayStart() bool {
+	if w.Agreed.Voting != nil && !w.CanElect() {
+		w.awaitVoters()
+		return false
+	}
+	if w.Agreed.IsVacant() { // a failover that has begun must end
+		return true
+	}
+	if w.Agreed.Voting != nil && w.Master.Info.Role == RoleMaster && w.judge.Best(promotion.Request{}) == nil {
+		return false // it would only park and promote servers that have the same fault
+	}
 	if reason, until := w.m.suppression(w); reason != "" {
 		if !until.IsZero() {
 			w.WakeAt(until)
@@ -100,5 +116,21 @@ func (w *watch) MayStart() bool {
 		w.m.recordRefusal(w, reason)
 		return false
 	}
-	return w.m.scriptApproves(w)
+	if w.containment.RestartsMaster() {
+		w.m.recordRefusal(w, restartsInPlace)
+		return false
+	}
+	return w.mayClaim() && w.m.scriptApproves(w)
+}
+
+// voterWait is how long a failover over Redis servers may lack voters before the history says so. They may only be
+// reconnecting.
+const voterWait = time.Second
+
+func (w *watch) awaitVoters() {
+	if due := w.ODownSince.Add(voterWait); w.Now().Before(due) {
+		w.WakeAt(due)
+		return
+	}
+	w.m.recordRefusal(w, topology.UnfitOneVoter)
 }

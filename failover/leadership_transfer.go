@@ -24,7 +24,7 @@ const (
 	transferDelay    = 5 * reachabilityInterval / 2
 	transferCooldown = 10 * time.Second // minimum interval between transfers
 	// Raft leadership is transferred only if the leader reaches at least 1/10 fewer data nodes than the
-	// peer.
+	// peer, or misses a master.
 	transferMarginDivisor = 10
 	// How long a leader that was appointed by a transfer stays on a master's host, unless another master
 	// moves there. An operator may be about to restart the previous leader.
@@ -50,9 +50,9 @@ type leadership struct {
 
 // shouldTransfer compares the number of nodes that this leader reaches with that of the best-connected
 // peer, which may be nil.
-func (l *leadership) shouldTransfer(now time.Time, reached int, best *monitor.Peer) bool {
+func (l *leadership) shouldTransfer(now time.Time, reached int, best *monitor.Peer, missesMaster bool) bool {
 	switch {
-	case best == nil || best.Reachable <= reached || (best.Reachable-reached)*transferMarginDivisor < best.Reachable:
+	case best == nil, best.Reachable <= reached, !missesMaster && (best.Reachable-reached)*transferMarginDivisor < best.Reachable:
 		l.fewerSince = time.Time{}
 	case l.fewerSince.IsZero():
 		l.fewerSince = now
@@ -61,6 +61,14 @@ func (l *leadership) shouldTransfer(now time.Time, reached int, best *monitor.Pe
 		return true
 	}
 	return false
+}
+
+// missesMaster reports whether a current or former master is down for this sentinel. Only the Raft leader starts
+// the handover of the one, and demotes the other.
+func (w *watch) missesMaster() bool {
+	return slices.ContainsFunc(w.Servers, func(n *monitor.Server) bool {
+		return n.SDown.Down && (n == w.Master || w.WasMaster(n.ID.Addr))
+	})
 }
 
 // checkReachability reports the reachable node count to the Raft leader. On the leader, it transfers
@@ -77,7 +85,8 @@ func (m *Machine) checkReachability() {
 	switch reached := m.mon.CountReachable(); {
 	case !m.clock.Reliable():
 	case m.isLeader():
-		if best := m.mon.BestConnectedPeer(); l.shouldTransfer(m.now(), reached, best) {
+		best, missesMaster := m.mon.BestConnectedPeer(), slices.ContainsFunc(m.watches, (*watch).missesMaster)
+		if l.shouldTransfer(m.now(), reached, best, missesMaster) {
 			m.emit(Yield{To: best.ID, Reaches: best.Reachable, Here: reached})
 		} else if l.fewerSince.IsZero() {
 			m.leaveMasterHost(reached)

@@ -27,11 +27,12 @@ func (m *Machine) measureLostWrites(w *watch, n *monitor.Server) {
 		// In no-loss mode the writes that only one server has were never acknowledged.
 		servedAlone := !n.Info.NoLoss.On && n.Info.Role == RoleMaster
 		acknowledged := !w.Agreed.NoLossEnforced() || servedAlone
+		acknowledged = acknowledged && w.Agreed.Voting == nil // nor can a proxy have acknowledged them over Redis
 		if c != nil && bytes > c.Loss && (acknowledged || c.Loss != 0) {
 			m.pendingLoss[w.Name] = state.LostWrites{Name: w.Name, ID: c.ID, Addr: n.ID.Addr, Bytes: bytes}
 		}
 	}
-	valid, data, demoted := l.DatasetAt(math.MaxInt64), w.DataOf(n), n.Info.Demoted
+	valid, data, demoted := l.DatasetAt(math.MaxInt64), w.writtenData(n), n.Info.Demoted
 	if bytes := valid.Lacks(data.Dataset); bytes > 0 && !data.Anonymous && !w.judge.Supersedes(n) {
 		c := m.divergedAt(w, data.Chain)
 		if c == nil && n.Info.Role == RoleMaster && !n.WasReplica && w.Identify(n) != monitor.Foreign {
@@ -45,6 +46,7 @@ func (m *Machine) measureLostWrites(w *watch, n *monitor.Server) {
 		}
 	}
 	if !demoted.Known() {
+		note(w.returnedWithFinalSnapshot(n), 0)
 		return
 	}
 	c, bytes := m.divergedAt(w, demoted.Chain), valid.Lacks(demoted)

@@ -197,12 +197,20 @@ func (m *Machine) routeControl(ev Event) {
 		m.localCommand(ev)
 	case ProposalFailed:
 		m.proposalFailed(ev)
+	case SavedVotes:
+		m.restoreVotes(ev)
+	case VoteRequest:
+		m.voteRequest(ev)
+	case SupportReply:
+		m.supportReply(ev)
 	case Renewed:
 		m.renewed(ev)
 	case RenewRequest:
 		m.renewRequest(ev)
 	case FailoverRequest:
 		m.failoverRequest(ev)
+	case Draining:
+		m.draining(ev)
 	case Drained:
 		m.drained(ev)
 	case CheckDone:

@@ -261,7 +261,7 @@ func TestForeignSentinelsAreAsked(t *testing.T) {
 	if got := formatActions[AskMasterDown](b.all); !strings.Contains(got, "{r1 m 10.0.0.1:6379 0}") {
 		t.Errorf("asked %q", got)
 	}
-	if got := formatActions[Report](b.all); !strings.Contains(got, "{ m 10.0.0.1:6379 0 true}") {
+	if got := formatActions[Report](b.all); !strings.Contains(got, "{ m 10.0.0.1:6379 0 true false}") {
 		t.Errorf("reported %q", got)
 	}
 	b.step(PeerReport{At: b.now, From: "r1", Master: "m", Addr: addr1, Down: true})

@@ -106,7 +106,7 @@ func (m *Machine) Sought(name string) (Addr, bool) {
 // attempted, because an aborted one may have promoted its target.
 func (m *Machine) redirect(w *watch, n *monitor.Server) {
 	everFailedOver := w.Agreed.ConfigEpoch > 0 || w.Agreed.Decided || w.Agreed.Failed > 0 || w.Claim() != nil
-	if w.Agreed.Shard != nil || everFailedOver || w.RestartedAsReplica() || w.ObserveOnly() || monitor.HandingOver(&w.Master.Info) {
+	if w.Agreed.Shard != nil || w.Agreed.Voting != nil || everFailedOver || w.RestartedAsReplica() || w.ObserveOnly() || monitor.HandingOver(&w.Master.Info) || w.Master.Info.Parked() {
 		return
 	}
 	if n == w.Master && n.Info.Role == RoleSlave && !n.Info.MasterAddr.IsZero() {

@@ -1,9 +1,14 @@
 package failover
 
-import "time"
+import (
+	"time"
 
-// During a migration to or from Redis Sentinel, this sentinel may be the only Vedette left. It then has
-// no Raft quorum and cannot commit the decisions of the Redis Sentinels. Because they are the majority,
+	"github.com/vedette-ha/vedette/failover/internal/sequence"
+	"github.com/vedette-ha/vedette/failover/internal/state"
+)
+
+// During a migration to or from Redis Sentinel, this sentinel may have no Raft quorum, and then cannot
+// commit the decisions of the Redis Sentinels. Because a majority of all sentinels has elected their leader,
 // it enters passive mode: it applies their decisions to a private copy of the replicated state until
 // its quorum returns and catches up.
 
@@ -29,12 +34,43 @@ func (m *Machine) effectiveState() *Agreed {
 // adoptPassively applies a Redis Sentinel's master switch without going through Raft.
 func (m *Machine) adoptPassively(b Adopt) {
 	if m.passive == nil {
-		m.passive = &passiveMode{state: m.log.Clone()}
+		m.passive = &passiveMode{state: m.state.Clone()}
 		m.state = m.passive.state
 	}
 	m.passive.leaderSince = time.Time{}
-	c := Command{From: m.id, At: m.now(), Body: b}
-	m.afterApply(c, m.passive.state.Apply(0, c))
+	delete(m.stored, b.Name)
+	apply := func(b Body) {
+		c := Command{From: m.id, At: m.now(), Body: b}
+		m.afterApply(c, m.passive.state.Apply(0, c))
+	}
+	if abort, overtaken := adoptionStep(m.state.Master(b.Name), b).(state.Abort); overtaken {
+		apply(abort)
+	}
+	apply(b)
+}
+
+// adoptionStep returns the next Raft command that makes master follow a Redis Sentinel's failover. A claim that
+// this failover has overtaken is aborted first.
+func adoptionStep(master *Master, b Adopt) Body {
+	if c := master.Claim; c != nil && c.Step != state.StepSwitched {
+		return state.Abort{Stand: c.Precondition(master.Name), Why: sequence.AbortNotElected}
+	}
+	return b
+}
+
+// keepPassiveSwitches ends passive mode when this sentinel has left its Raft cluster, and copies the adopted master
+// addresses to the local state.
+func (m *Machine) keepPassiveSwitches() {
+	if m.passive == nil {
+		return
+	}
+	for _, adopted := range m.passive.state.Masters {
+		if local := m.local.Master(adopted.Name); local != nil && local.ConfigEpoch < adopted.ConfigEpoch {
+			m.local.Apply(0, Command{From: m.id, At: m.now(), Body: Adopt{Name: adopted.Name, Old: local.Addr, Addr: adopted.Addr,
+				ConfigEpoch: adopted.ConfigEpoch, Why: "foreign", Source: m.id}})
+		}
+	}
+	m.passive = nil
 }
 
 // maybeExitPassiveMode returns to the replicated state once there is a Raft leader. It proposes the
@@ -45,7 +81,7 @@ func (m *Machine) maybeExitPassiveMode() {
 	if a == nil {
 		return
 	}
-	if m.quorum.Leader == "" {
+	if m.quorum.Leader == "" || !m.log.Formed() {
 		a.leaderSince = time.Time{}
 		return
 	}
@@ -60,8 +96,8 @@ func (m *Machine) maybeExitPassiveMode() {
 			continue
 		}
 		ahead = true
-		m.watch(ours.Name).Propose(Adopt{Name: ours.Name, Old: agreed.Addr, Addr: ours.Addr,
-			ConfigEpoch: ours.ConfigEpoch, Why: "foreign", Source: m.id})
+		m.watch(ours.Name).Propose(adoptionStep(agreed, Adopt{Name: ours.Name, Old: agreed.Addr, Addr: ours.Addr,
+			ConfigEpoch: ours.ConfigEpoch, Why: "foreign", Source: m.id}))
 	}
 	if ahead && m.now().Sub(a.leaderSince) < m.proposalTimeout() {
 		return

@@ -17,6 +17,7 @@ func (m *Machine) handleHello(ev Hello) {
 		return
 	}
 	p, changed := w.HeardFrom(ev.ID, ev.Addr)
+	w.RecordConfigEpoch(ev.ID, ev.ConfigEpoch)
 	hasNews := changed || ev.CurrentEpoch > m.state.Epoch || ev.ConfigEpoch > w.Agreed.ConfigEpoch
 	if p == nil || !hasNews {
 		return
@@ -46,21 +47,23 @@ func (m *Machine) adoptEpoch(p *monitor.Peer, epoch uint64) {
 }
 
 // adoptConfig adopts a master switch from a hello message. After bootstrap, it accepts one only from
-// Redis Sentinels, and only while our voters do not outnumber them.
+// Redis Sentinels, and only if our voters do not outnumber them, or this sentinel voted in that election.
 func (m *Machine) adoptConfig(w *watch, p *monitor.Peer, ev Hello) {
 	if ev.ConfigEpoch <= w.Agreed.ConfigEpoch || ev.Master.IsZero() {
 		return
 	}
 	adopt := Adopt{Name: w.Name, Old: w.Agreed.Addr, Addr: w.CanonicalAddr(ev.Master),
 		ConfigEpoch: ev.ConfigEpoch, Why: "foreign", Source: p.ID}
+	voted := w.helpedElect(ev.ConfigEpoch)
+	leaderless := m.quorum.Leader == "" || m.quorum.Behind
 	switch {
 	case !m.state.Formed():
 		m.applyLocally(adopt)
-	case !p.Foreign || w.OutnumbersForeign():
-	case m.isLeader():
-		w.Propose(adopt)
-	case m.quorumLost(m.now()):
+	case !voted && (!p.Foreign || w.OutnumbersForeign()):
+	case m.quorumLost(m.now()), voted && leaderless:
 		m.adoptPassively(adopt)
+	case m.isLeader(), voted:
+		w.Propose(adoptionStep(&w.Agreed, adopt))
 	}
 }
 
@@ -88,7 +91,7 @@ func (m *Machine) peerReport(ev PeerReport) {
 		return
 	}
 	if s := w.PeerView(ev.From); s != nil { // the peer is unknown until its hello message arrives
-		w.PeerReport(s, monitor.DownReport{Addr: ev.Addr, Epoch: ev.Epoch, Down: ev.Down, Solicited: ev.Solicited})
+		w.PeerReport(s, monitor.DownReport{Addr: ev.Addr, Epoch: ev.Epoch, Down: ev.Down, CanPause: ev.CanPause, Solicited: ev.Solicited})
 		m.reconcile(w)
 	}
 }

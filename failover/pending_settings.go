@@ -59,7 +59,7 @@ func (m *Machine) proposePendingSettings(w *watch) {
 	due := a.since.Add(pendingWarnDelay)
 	if a.blocker == "" {
 		if due = a.since.Add(pendingFollowerDelay); m.isLeader() || !m.now().Before(due) {
-			w.Propose(Set{Name: w.Name, Edits: a.Edits, NoLoss: m.NoLossBeginning(w.Name)})
+			w.Propose(Set{Name: w.Name, Edits: a.Edits, NoLoss: m.NoLossBeginning(w.Name).For(a.Edits)})
 			return
 		}
 	}
@@ -200,25 +200,38 @@ func (m *Machine) KeepAsked(name string, s *Settings) {
 // NoLossBeginning returns the [Set.NoLoss] value for an edit that enables or disables no-loss mode, or
 // nil if the master is unknown.
 func (m *Machine) NoLossBeginning(name string) *Beginning {
-	if w := m.watch(name); w != nil {
-		return w.noLoss.StartState()
+	w := m.watch(name)
+	if w == nil {
+		return nil
 	}
-	return nil
+	from := w.noLoss.StartState()
+	if w.voters.Applies() && w.Agreed.Voting == nil {
+		from.Members = w.voters.Members()
+	}
+	return from
 }
 
 // NoLossObjection returns why no-loss mode cannot be enabled now with the settings s, or "" if it can.
 func (m *Machine) NoLossObjection(name string, s *Settings) string {
-	if w := m.watch(name); w != nil {
+	switch w := m.watch(name); {
+	case w == nil:
+		return state.NotFormed
+	case w.voters.Applies():
+		return w.voters.Objection(s)
+	default:
 		return w.noLoss.Objection(s)
 	}
-	return state.NotFormed
 }
 
 // StopsWrites returns why the settings s would immediately block writes in no-loss mode, or "" if they
 // would not.
 func (m *Machine) StopsWrites(name string, s *Settings) string {
-	if w := m.watch(name); w != nil {
+	switch w := m.watch(name); {
+	case w == nil:
+		return ""
+	case w.Agreed.Voting != nil:
+		return w.voters.Objection(s)
+	default:
 		return w.noLoss.StopsWrites(s)
 	}
-	return ""
 }

@@ -28,7 +28,7 @@ func TestNoLossFromConfigFile(t *testing.T) {
 	}{
 		"immediately":                  {standing: fresh, replicas: 2, proposes: true, waits: "about to be committed"},
 		"no replica":                   {standing: fresh, waits: "requires 1 in-sync replicas", event: "-no-loss-impossible"},
-		"a Redis":                      {replicas: 2, waits: "is not a Vedette server that supports no-loss mode", event: "-no-loss-impossible"},
+		"an unconfirmed Redis":         {replicas: 2, waits: "is not confirmed yet", event: "-no-loss-impossible"},
 		"an old sentinel":              {standing: fresh, replicas: 2, outdated: "10.0.1.9:1", waits: "the sentinel at 10.0.1.9:1 does not support", event: "-no-loss-impossible"},
 		"other sentinels":              {standing: Standing{Copy: "aa", On: true, Leads: true, Term: 7}, replicas: 2, waits: "supervised by another sentinel cluster", event: "-no-loss-impossible"},
 		"already enabled by a peer":    {standing: fresh, replicas: 2, log: []Body{yes}},

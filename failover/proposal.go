@@ -42,6 +42,7 @@ func (w *watch) Propose(b Body) bool {
 	_, claim := b.(Claim)
 	w.proposal = proposal{id: c.ID, at: w.Now(), claim: claim}
 	w.WakeAt(w.Now().Add(w.m.proposalTimeout()))
+	w.voters.Proposed()
 	w.m.emit(Propose{Command: c})
 	return true
 }
@@ -81,6 +82,7 @@ func (m *Machine) completeProposal(w *watch, id string, r Result) {
 	if w == nil || id == "" || w.proposal.id != id {
 		return
 	}
+	w.voters.Applied()
 	claim := w.proposal.claim
 	w.proposal = proposal{}
 	if !r.OK() {

@@ -1,6 +1,10 @@
 package failover
 
-import "github.com/vedette-ha/vedette/failover/internal/monitor"
+import (
+	"cmp"
+
+	"github.com/vedette-ha/vedette/failover/internal/monitor"
+)
 
 // reconcile performs all work that is due for one master. It runs after every change and at every
 // deadline. It is idempotent and level-triggered: its actions depend only on the current state.
@@ -23,6 +27,7 @@ func (m *Machine) reconcile(w *watch) {
 		m.updateODown(w)
 		return // another sentinel cluster supervises the servers
 	}
+	w.containment.Reconcile() // first, so that no server begins to serve without the quarantine
 	m.judgeData(w)
 	if w.Tilted() {
 		m.maintain(w) // the rest depends on timeouts
@@ -37,7 +42,7 @@ func (m *Machine) reconcile(w *watch) {
 // because it depends on the rest: which servers are members, and whether failovers are paused.
 func (m *Machine) observe(w *watch) {
 	for _, n := range w.Servers {
-		w.Poll(n, w.seq.InfoPeriod(n))
+		w.Poll(n, cmp.Or(w.voters.InfoPeriod(n), w.seq.InfoPeriod(n)))
 		w.seq.DisconnectSubscribers(n)
 	}
 	w.ResolveProbes()
@@ -49,6 +54,7 @@ func (m *Machine) observe(w *watch) {
 // judgeData decides whether the master's dataset is authoritative, and tells the servers that wait for that
 // decision. It is safe even in tilt mode, because it relies on replication offsets.
 func (m *Machine) judgeData(w *watch) {
+	w.noLoss.ConfirmSite()
 	m.confirmMaster(w)
 	w.guards.updateGuards()
 }
@@ -75,7 +81,7 @@ func (m *Machine) act(w *watch) {
 
 	// Register the other servers, and correct the roles that no failover is about to change.
 	m.proposeReplicas(w)
-	if m.clock.Recovered() {
+	if m.clock.Recovered() && w.mayRepair() {
 		w.repairs.repair(w.seq.LastEnded())
 	}
 }
@@ -90,6 +96,8 @@ func (m *Machine) maintain(w *watch) {
 	if w.RepliedSinceStall(w.Master) && !w.MayBeIsolated() {
 		w.noLoss.Reconcile()
 	}
+	w.voters.CheckPermissions()
+	w.voters.Admit(w.seq.LastEnded())
 	w.shard.Reconcile()
 	w.noLoss.UpdateAlerts()
 }
@@ -99,6 +107,10 @@ func (m *Machine) record(w *watch) {
 	m.proposePendingSettings(w)
 	m.proposeLostWrites(w)
 	m.recordDiscards(w)
+	w.noLoss.RecordRoster()
+	if m.quorum.Leader != "" && !m.quorum.Behind {
+		w.voters.RecordStarts()
+	}
 }
 
 func (m *Machine) updateODown(w *watch) {

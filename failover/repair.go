@@ -15,6 +15,7 @@ type repairer struct {
 	judge *promotion.Judge
 	host  interface {
 		Send(n *monitor.Server, p Purpose, verifyLeader bool, commands ...[]string) uint64
+		MayChangeRole(n *monitor.Server) bool
 		RetryDue(due *time.Time) bool
 		StuckFor(limit time.Duration) bool
 		RequestInfo(n *monitor.Server)
@@ -42,7 +43,7 @@ func (rp *repairer) repair(failoverEnded time.Time) {
 	rp.reinstate()
 	for _, n := range rp.Servers {
 		event := rp.neededRepair(n, failoverEnded)
-		if event != "" && !rp.inFlight(n) && rp.judge.MayOverwrite(n) && rp.host.RetryDue(&rp.servers.At(n).due) {
+		if event != "" && !rp.inFlight(n) && rp.judge.MayOverwrite(n) && rp.host.MayChangeRole(n) && rp.host.RetryDue(&rp.servers.At(n).due) {
 			rp.send(n, event, PurposeRepair, commands.RoleChange(rp.ReplicaSet, n, rp.Agreed.Addr))
 			rp.host.RequestInfo(n)
 		}
@@ -64,6 +65,9 @@ func (rp *repairer) sendReplied(n *monitor.Server, seq uint64, err string) {
 	r := rp.servers.At(n)
 	if r.seq = 0; err == "" { // otherwise it is retried when due
 		rp.host.ServerEvent(Notice, r.event, n)
+		if rp.Agreed.Voting != nil { // the role change does not include it
+			rp.host.Send(n, PurposeRewrite, false, commands.RewriteConfig(rp.ReplicaSet))
+		}
 		rp.host.RequestInfo(n)
 	}
 }
@@ -98,8 +102,14 @@ func (rp *repairer) neededRepair(n *monitor.Server, failoverEnded time.Time) str
 		}
 		return "+convert-to-slave"
 	}
-	if n.SDown.Down || n.Info.Role != RoleSlave || n.Info.MasterAddr.IsZero() || rp.FollowsMaster(n) || rp.Claim() != nil ||
-		n.InfoSentAt.Before(failoverEnded) {
+	if n.SDown.Down || n.Info.Role != RoleSlave || n.Info.MasterAddr.IsZero() || rp.FollowsMaster(n) {
+		return ""
+	}
+	// A failover repoints the replicas, but not the old master, which may return parked while another needs a full sync.
+	if c := rp.Claim(); c != nil && n.Info.Parked() && n.ID.Addr == c.Old && rp.Agreed.Voting == nil {
+		return "+fix-slave-config"
+	}
+	if rp.Claim() != nil || n.InfoSentAt.Before(failoverEnded) {
 		return ""
 	}
 	if due := n.FollowsAt.Add(rp.delay(n)); rp.Now().Before(due) {
@@ -110,10 +120,11 @@ func (rp *repairer) neededRepair(n *monitor.Server, failoverEnded time.Time) str
 }
 
 // delay returns how long a replica may replicate from the wrong server. It is 0 if that server is
-// a former master or the replica is stuck in FAILOVER. Otherwise it is failover-timeout, as in Redis,
-// since the change may be deliberate.
+// a former master, or the replica is parked, stuck in FAILOVER, or needed for no-loss mode over Redis. Otherwise it is
+// failover-timeout, as in Redis, since the change may be deliberate.
 func (rp *repairer) delay(n *monitor.Server) time.Duration {
-	if rp.WasMaster(n.Info.MasterAddr) || monitor.HandingOver(&n.Info) {
+	isMember := rp.Agreed.Voting != nil && rp.Agreed.Voting.IsMember(n.ID.Addr)
+	if rp.WasMaster(n.Info.MasterAddr) || n.Info.Parked() || monitor.HandingOver(&n.Info) || isMember {
 		return 0
 	}
 	return rp.Settings().FailoverTimeout

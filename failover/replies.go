@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/vedette-ha/vedette/failover/internal/commands"
 	"github.com/vedette-ha/vedette/failover/internal/monitor"
 )
 
@@ -28,6 +29,7 @@ func (m *Machine) linkDown(ev LinkDown) {
 		w.LinkDown(n, failure)
 		w.repairs.linkLost(n)
 		w.seq.LinkLost(n)
+		w.voters.LinkLost(n)
 		m.reconcile(w)
 	} else if p := m.sentinel(ev.Node); p != nil && m.mon.PeerDown(p, failure) {
 		m.reconcileForPeer(p)
@@ -51,8 +53,9 @@ func (m *Machine) pubsub(id Node, up bool) {
 func (m *Machine) pingReply(ev PingReply) {
 	if w, n := m.dataNode(ev.Node); n != nil {
 		if killScript := w.PingReply(n, ev.Reply); killScript {
-			w.Send(n, PurposeScriptKill, false, []string{w.Settings().Command("SCRIPT"), "KILL"})
-			w.Send(n, PurposeScriptKill, false, []string{w.Settings().Command("FUNCTION"), "KILL"})
+			for _, kill := range commands.KillScript(w.ReplicaSet) {
+				w.Send(n, PurposeScriptKill, false, kill)
+			}
 		}
 		m.reconcile(w)
 	} else if p := m.sentinel(ev.Node); p != nil {
@@ -85,6 +88,7 @@ func (m *Machine) infoReply(ev InfoReply) {
 	current, newProcess := w.InfoReply(n, &ev.Info)
 	if newProcess {
 		*w.handedOver.At(n) = false
+		w.voters.ObserveStart(n)
 	}
 	if current {
 		m.useInfo(w, n)
@@ -104,8 +108,8 @@ func (m *Machine) useInfo(w *watch, n *monitor.Server) {
 			}
 		}
 	}
-	m.measureLostWrites(w, n)
 	w.strays.At(n).observe(w, n)
+	m.measureLostWrites(w, n)
 	m.updateSupervision(w)
 	m.redirect(w, n)
 }
@@ -154,6 +158,7 @@ func (m *Machine) sendReply(ev SendReply) {
 	}
 	w.repairs.sendReplied(n, ev.Seq, ev.Err)
 	w.seq.SendReplied(n, ev.Seq, ev.Err)
+	w.voters.SendReplied(n, ev.Seq, ev.Err)
 	m.reconcile(w)
 }
 

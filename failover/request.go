@@ -39,7 +39,7 @@ func (m *Machine) failoverRequest(ev FailoverRequest) {
 		m.emit(Answer{Token: ev.Token, Err: w.standbyRefusal()})
 		return
 	}
-	if !m.state.Formed() || !w.OutnumbersForeign() {
+	if !m.state.Formed() || !w.OutnumbersForeign() || w.boundToRedis() {
 		m.emit(Answer{Token: ev.Token, Err: noQuorum})
 		return
 	}
@@ -71,6 +71,12 @@ func (w *watch) hasRequest() bool { return w.proposed != nil || w.queued != nil 
 func (w *watch) attemptUndecided() bool {
 	c := w.Claim()
 	return c != nil && !c.Manual && c.Step == StepClaimed
+}
+
+func (m *Machine) draining(ev Draining) {
+	if w := m.watch(ev.Master); w != nil {
+		w.seq.SetDrainPending(true)
+	}
 }
 
 func (m *Machine) drained(ev Drained) {
@@ -126,10 +132,13 @@ func (m *Machine) preconditionError(w *watch, ev *FailoverRequest) string {
 	switch {
 	case refusal != "":
 		return refusal
+	case w.judge.HasCandidate(promotion.Request{Wanted: options}):
 	case !ev.To.IsZero() && !w.HasReplica(ev.To):
 		return "ERR No such replica: " + ev.To.String()
-	case w.judge.Best(promotion.Request{Wanted: options}) == nil:
+	default:
 		return "NOGOODSLAVE " + m.noCandidateReason(w, ev)
+	}
+	switch {
 	case ev.Coordinated && w.Master.Info.FailoverState == "":
 		return "NOGOODPRIMARY Primary does not support FAILOVER command"
 	case !ev.Force && m.minIntervalLeft(w) > 0:
@@ -144,6 +153,9 @@ func (m *Machine) noCandidateReason(w *watch, ev *FailoverRequest) string {
 		if !ev.To.IsZero() && m.names.SameAddr(n.ID.Addr, ev.To) {
 			return ev.To.String() + " cannot be promoted: " + string(w.judge.Replica(n, promotion.Request{Wanted: ev.Wanted}))
 		}
+	}
+	if w.Agreed.Voting != nil && !w.CanElect() {
+		return "Fewer than two voters respond, so a failover could lose acknowledged writes"
 	}
 	if ev.Zone != "" {
 		return "No suitable replica to promote in that zone"

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/diagnosis"
+	"github.com/vedette-ha/vedette/internal/quarantine"
 )
 
 var rewrite = flag.Bool("rewrite", false, "rewrite the expected output in testdata")
@@ -86,6 +87,9 @@ func runScript(t *testing.T, text string) string {
 // shows reports whether a line of output passes the script's filter.
 func (w *simulation) shows(line string) bool {
 	has := func(word string) bool { return strings.Contains(line, word) }
+	if has("ms servers ") { // what a simulated server does with a stuck request
+		return true
+	}
 	return w.only == nil || has("ms "+w.only[0]+" ") && slices.ContainsFunc(w.only[1:], has)
 }
 
@@ -122,6 +126,9 @@ func (w *simulation) line(line string, until *time.Duration) error {
 	}
 	if f[0] == "busy" || f[0] == "hang" || f[0] == "unhang" {
 		return w.beatCommand(f)
+	}
+	if f[0] == "stuck" || f[0] == "exempt" {
+		return w.stuckCommand(f)
 	}
 	if f[0] == "hello" {
 		return w.otherClusterHello(f[1], f[2])
@@ -201,6 +208,8 @@ func (n *simNode) option(o string) {
 		n.diskFree = int64(number)
 	case "host":
 		n.host = value
+	case "quarantine":
+		n.beats.stuck.listTag = quarantine.NoList
 	case "nobeats":
 		n.beats.unsupported = true
 	case "neversynced":

@@ -16,6 +16,7 @@ type simBeats struct {
 	diskSince   time.Time // an fsync has not returned
 	master      Addr      // from which the node has received heartbeats
 	heardAt     time.Time
+	stuck       simStuck
 }
 
 // beatCommand executes the script lines "busy NODE DURATION", "hang NODE" and "unhang NODE".
@@ -79,7 +80,7 @@ func (w *simulation) beatOf(n *simNode) info.Beat {
 	}
 	b := info.Beat{RunID: n.runID, Replica: n.role == RoleSlave, Busy: age(n.beats.busySince), DiskWait: age(n.beats.diskSince)}
 	if b.Busy > 0 {
-		b.Command = "keys"
+		b.Command, b.Request = "keys", n.beats.stuck.named(b.Busy)
 	}
 	if n.diskFree > 0 && n.diskFree < info.MinDiskFree {
 		b.WriteFault = info.WriteDiskFull

@@ -8,14 +8,19 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/failover/internal/sequence"
+	"github.com/vedette-ha/vedette/internal/quarantine"
 )
 
 // This file simulates data nodes.
 
 func (w *simulation) info(n *simNode) Info {
+	if w.redis != nil {
+		return w.redis.info(n)
+	}
 	i := Info{RunID: n.runID, Role: n.role, Priority: n.priority, Announced: true, Written: -1}
 	i.Vedette = n.features == "failover"
 	i.Shard, i.NoLoss, i.Placement.Zone = n.shard, w.noLossInfo(n), n.zone
+	i.Quarantine = n.beats.stuck.listTag
 	i.Placement.HostID, i.DiskFree = n.host, n.diskFree
 	i.Shard.Question = uint64(w.now.UnixMilli())
 	i.ReplID, i.Keys, i.DiskError, i.StartedWithout = n.replID, n.keys, n.diskError, n.missingFiles
@@ -57,10 +62,15 @@ func (w *simulation) send(s *simSentinel, a Send) {
 		w.printf("%s send %s %s: %s", s.name, a.Node.Addr, a.Purpose, strings.Join(text, "; "))
 	}
 	w.checkSend(s, a)
+	w.killStuck(a)
 	if a.Verify && w.leader != slices.Index(w.sentinels, s) {
 		w.after(0, func() {
 			w.step(s, SendReply{At: w.now, Node: a.Node, Seq: a.Seq, Err: ErrNotLeader})
 		})
+		return
+	}
+	if w.redis != nil {
+		w.redis.send(s, a)
 		return
 	}
 	w.request(s, a.Node, func() Event {
@@ -84,6 +94,9 @@ func (w *simulation) checkSend(s *simSentinel, a Send) {
 		return
 	}
 	m := w.agreed.Master(a.Node.Master)
+	if m != nil && m.Voting != nil {
+		return // connections fence a deposed leader, which simRedis checks
+	}
 	if w.removed > 0 && (m == nil || m.Claim == nil) {
 		return // a RESET or REMOVE has just ended the failover
 	}
@@ -117,6 +130,9 @@ func (w *simulation) execute(n *simNode, c []string) string {
 	case "NOLOSS":
 		return w.noLossCommand(n, c[1], c[2:])
 	case "SLAVEOF":
+		if c[1] == quarantine.Keyword {
+			return w.takeQuarantine(n, c[2])
+		}
 		if n.refuse != "" {
 			return n.refuse
 		}

@@ -69,6 +69,9 @@ func (w *simulation) propose(s *simSentinel, c Command) {
 	if w.verbose {
 		w.printf("%s propose %s", s.name, c.Kind())
 	}
+	if w.redis != nil {
+		w.redis.proposedAt[c.ID] = w.now
+	}
 	b, err := c.Encode()
 	if err != nil {
 		w.problems = append(w.problems, err.Error())
@@ -148,7 +151,7 @@ func (w *simulation) report(s *simSentinel, a Report) {
 			continue
 		}
 		w.request(s, Node{Sentinel: p.name}, func() Event {
-			w.step(p, PeerReport{At: w.now, From: s.name, Master: a.Master, Addr: a.Addr, Epoch: a.Epoch, Down: a.Down})
+			w.step(p, PeerReport{At: w.now, From: s.name, Master: a.Master, Addr: a.Addr, Epoch: a.Epoch, Down: a.Down, CanPause: a.CanPause})
 			return nil
 		})
 	}

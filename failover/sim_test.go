@@ -31,6 +31,8 @@ type simulation struct {
 	agreed    Agreed             // state after applying log
 	cut       map[[2]string]bool // partitioned pairs
 
+	redis *simRedis // if set, it simulates the nodes
+
 	out      []string
 	only     []string // a sentinel, and words of which its lines must contain one
 	verbose  bool     // also print sends and proposals
@@ -266,7 +268,7 @@ func (w *simulation) act(s *simSentinel, a Action) {
 	case CallRoll:
 		w.request(s, a.Node, func() Event {
 			i := w.info(w.node(a.Node.Addr))
-			return RollCall{At: w.now, Node: a.Node, Replicas: i.Replicas, NoLoss: i.NoLoss}
+			return RollCall{At: w.now, Node: a.Node, Replicas: i.Replicas, NoLoss: i.NoLoss, Info: w.replicationInfo(i)}
 		})
 	case SayHello:
 		w.checkHello(s, a)
@@ -286,20 +288,26 @@ func (w *simulation) act(s *simSentinel, a Action) {
 	case RunCheck:
 		w.runCheck(s, a)
 	case Sight:
-		w.request(s, Node{Sentinel: a.To}, func() Event {
-			w.step(w.sentinel(a.To), PeerSight{At: w.now, From: s.name, Nodes: a.Nodes})
-			return nil
-		})
+		w.reportSight(s, a)
 	case Yield:
 		w.yield(s, a)
 	case AskMasterDown:
 		w.request(s, Node{Sentinel: a.To}, func() Event {
 			return PeerReport{At: w.now, From: a.To, Master: a.Master, Addr: a.Addr, Down: w.sentinel(a.To).m.MasterDown(a.Addr), Solicited: true}
 		})
+	case OrderRestart:
+		w.restartStuck(w.node(a.Node.Addr), a.Request)
 	case Rewrite, AnswerRenew, TendCluster:
 	default:
 		panic(fmt.Sprintf("unhandled action %T", a))
 	}
+}
+
+func (w *simulation) reportSight(s *simSentinel, a Sight) {
+	w.request(s, Node{Sentinel: a.To}, func() Event {
+		w.step(w.sentinel(a.To), PeerSight{At: w.now, From: s.name, Nodes: a.Nodes})
+		return nil
+	})
 }
 
 // runCheck simulates the pre-failover script. The path selects the result: "yes", "no" or "hang".
@@ -359,7 +367,8 @@ func (w *simulation) dial(s *simSentinel, n Node, d time.Duration) {
 			return
 		}
 		switch {
-		case !w.reachable(s, n), w.stalled(n):
+		case s.frozen && w.redis != nil: // package sentinel uses no connection that the Machine has yet to learn of
+		case !w.reachable(s, n), w.stalled(n) && !w.runsKillableScript(n):
 			w.step(s, LinkDown{At: w.now, Node: n, Fault: FaultTimeout})
 		case !w.listening(n):
 			w.step(s, LinkDown{At: w.now, Node: n, Fault: FaultRefused})
@@ -384,6 +393,10 @@ func (w *simulation) drop(s *simSentinel, n Node, f Fault) {
 func (w *simulation) request(s *simSentinel, n Node, f func() Event) {
 	gen, up := s.up[n]
 	if !up {
+		return
+	}
+	if w.redis != nil && !n.IsSentinel() {
+		w.redis.request(s, n, f)
 		return
 	}
 	answer := func() {

@@ -69,6 +69,9 @@ func (s *strayWrites) lostBytes(w *watch, n *monitor.Server) int64 {
 	if !n.Info.Dataset.Known() && s.changes == 0 {
 		return 0 // the sentinels' hello messages also advance the offset of Redis
 	}
+	if w.Agreed.Voting != nil && s.laterChanges == 0 {
+		return 0 // no proxy has written to it, and nothing shows that a client has
+	}
 	if !n.Info.Dataset.Known() && s.data.Offset == 0 {
 		return s.laterChanges // without a backlog, Redis counts no offset
 	}

@@ -73,7 +73,7 @@ func (m *Machine) since(now, seen, agreed time.Time) time.Duration {
 	if !seen.IsZero() {
 		return now.Sub(seen)
 	}
-	return m.wall(now).Add(-m.quorum.Ahead).Sub(agreed)
+	return m.agreedTime(now).Sub(agreed)
 }
 
 // pausedFor returns the remaining time of a failover pause. A negative value means until Resume.

@@ -26,9 +26,14 @@ type MasterView struct {
 	PausedFor time.Duration
 	// CutOff is set if this sentinel cannot reach a Raft quorum, so the view may be stale.
 	CutOff bool
+	// CatchingUp is set until this sentinel has the Raft log, if it has had one or expects no-loss mode. It cannot
+	// tell until then whether that mode is enabled.
+	CatchingUp bool
 	// NoLoss is the state of no-loss mode, or empty if it is off. Copies is the in-sync set.
 	NoLoss string
 	Copies []Copy
+	// Voting is the state of that mode over Redis servers, or nil.
+	Voting *topology.Voting
 	// NotInForce describes any settings from sentinel.conf that are not in effect yet.
 	NotInForce string
 	// Ignored lists the sentinel.conf directives that the replicated state overrides.
@@ -88,6 +93,13 @@ func (m *Machine) Master(now time.Time, name string) (MasterView, bool) {
 	if v.NoLoss != "" && w.Agreed.Safety != nil {
 		v.Copies = slices.Clone(w.Agreed.Safety.Set)
 	}
+	if v.Voting = w.voters.Describe(); v.Voting != nil {
+		v.Copies = slices.DeleteFunc(slices.Clone(w.Agreed.Voting.Voters), func(c Copy) bool {
+			n := w.Server(c.Addr)
+			return n == nil || !w.MayVote(n)
+		})
+	}
+	v.CatchingUp = m.quorum.Behind || (!m.quorum.Formed && v.NoLoss != "")
 	v.Settings.SetScripts(m.scripts[w.Name])
 	v.PausedFor, v.Paused = m.pausedFor(now, w)
 	v.CutOff, v.Migration = m.quorumLost(now), w.Agreed.Migration

@@ -6,12 +6,14 @@ import (
 	"strings"
 	"time"
 
+	"github.com/vedette-ha/vedette/failover/internal/containment"
 	"github.com/vedette-ha/vedette/failover/internal/monitor"
 	"github.com/vedette-ha/vedette/failover/internal/noloss"
 	"github.com/vedette-ha/vedette/failover/internal/promotion"
 	"github.com/vedette-ha/vedette/failover/internal/sequence"
 	"github.com/vedette-ha/vedette/failover/internal/shards"
 	"github.com/vedette-ha/vedette/failover/internal/state"
+	"github.com/vedette-ha/vedette/failover/internal/voters"
 )
 
 // watch wires together the components for one replica set. Each component owns its state, reads the
@@ -20,14 +22,20 @@ type watch struct {
 	*monitor.Watch
 	m *Machine
 
-	judge   *promotion.Judge
-	seq     *sequence.Sequence
-	noLoss  *noloss.Reconciler
-	shard   *shards.Supervisor
-	guards  guards
-	repairs repairer
+	judge       *promotion.Judge
+	seq         *sequence.Sequence
+	noLoss      *noloss.Reconciler
+	voters      *voters.Reconciler
+	shard       *shards.Supervisor
+	containment *containment.Supervisor
+	guards      guards
+	repairs     repairer
 
 	proposal proposal // in-flight Raft proposal; at most one per master
+
+	// Elections with Redis Sentinels; see votes.go.
+	ballot  ballot
+	support support
 
 	// SENTINEL FAILOVER; see request.go.
 	proposed *FailoverRequest // request whose proposal is in flight, or nil
@@ -56,7 +64,9 @@ func (m *Machine) newWatch(master *Master) *watch {
 	w.judge = promotion.New(rs, w.WakeAt)
 	w.seq = sequence.New(rs, w.judge, m.clock, w)
 	w.noLoss = noloss.New(rs, w.judge, w)
+	w.voters = voters.New(rs, w.judge, w)
 	w.shard = shards.New(rs, w.judge, w)
+	w.containment = containment.New(rs, w.judge, w)
 	w.guards = guards{ReplicaSet: rs, judge: w.judge, host: w}
 	w.repairs = repairer{ReplicaSet: rs, judge: w.judge, host: w}
 	return w
@@ -112,6 +122,7 @@ func (m *Machine) syncWatch(name string, cause Command) {
 	w.rejectOutdatedRequest(&old, cause.Body)
 	m.syncPause(w, &old)
 	w.noLoss.AnnounceInSyncChanges(&old)
+	w.voters.AnnounceChanges(&old)
 	if b, ok := cause.Body.(Refuse); ok {
 		m.onRefusal(w, &b)
 	}
@@ -123,7 +134,9 @@ func (m *Machine) syncWatch(name string, cause Command) {
 	if w.Claim() != nil {
 		w.seq.ClaimChanged(old.Claim, w.proposedAt(cause), m.quiet)
 	}
-	if former := w.Master; master.Addr != old.Addr {
+	reelected := master.Voting != nil && master.ConfigEpoch != old.ConfigEpoch
+	if master.Addr != old.Addr || reelected {
+		former := w.Master
 		m.announceSwitch(w, &old, cause)
 		w.SwitchMaster()
 		w.seq.MasterChanged()

@@ -6,9 +6,11 @@ import (
 	"errors"
 	"io"
 	"net"
+	"net/netip"
 	"slices"
 	"time"
 
+	"github.com/vedette-ha/vedette/internal/fairshare"
 	"github.com/vedette-ha/vedette/internal/info"
 	"github.com/vedette-ha/vedette/internal/netpoll"
 	"github.com/vedette-ha/vedette/internal/signals"
@@ -33,6 +35,7 @@ type conn struct {
 	local          bool // the client is on this host
 	secured        bool // the client uses TLS
 	clientAddr     string
+	host           netip.Addr // of clientAddr
 	symptoms       connSymptoms
 
 	addr       string             // the data server that is connected, being dialed, or to be tried first
@@ -51,6 +54,8 @@ type conn struct {
 	changesShard bool // nor to its shard
 	eof          bool // the client has sent everything
 	raw          bool // the session has forwarded untracked bytes
+	// upstreamErr is how the upstream connection has ended, while the session still waits for a marker.
+	upstreamErr error
 
 	hangup     hangup
 	listenedAt time.Duration // when the client was last read, or its backpressure ended; 0 before that
@@ -149,6 +154,9 @@ func (l *eventLoop) handle(s *socket, ev netpoll.Event) {
 		l.nameSlowRequest(c)
 		c.session.FromServer(l.readBuf[:n])
 	case errors.Is(err, netpoll.ErrAgain):
+	case s == c.server && c.session.Linger():
+		s.close()
+		c.upstreamErr = err
 	case s == c.server:
 		l.upstreamEnded(c, err)
 	default:
@@ -189,6 +197,9 @@ func (l *eventLoop) update(c *conn) {
 		return
 	}
 	c.updatedAt, c.trimmed = l.now(), false
+	if s.LingerEnded() {
+		l.upstreamEnded(c, c.upstreamErr)
+	}
 	awaitsHandover := c.stop != nil && l.stop.update(c, l.now())
 	switch {
 	case c.server.Conn == nil || s.Phase() != session.Detached:
@@ -198,7 +209,7 @@ func (l *eventLoop) update(c *conn) {
 		c.server.reset()
 		l.stopDialing(c)
 	}
-	if c.leaving && (c.waiting || s.CanMove() && (!c.changesShard || s.Quiet()) || l.now()-l.dialer.routedAt >= lingerTimeout) {
+	if c.leaving && l.mayLeave(c) {
 		l.leave(c)
 	}
 	if s.Phase() == session.Detached {
@@ -213,7 +224,7 @@ func (l *eventLoop) update(c *conn) {
 	c.client.flush(&s.ToClient)
 	if c.eof && s.Phase() == session.Passthrough && s.ToServer.Len() == 0 {
 		c.forwardEOF()
-	} else if session.Canceled(s) {
+	} else if session.Canceled(s) && c.server.Conn != nil { // a session that lingers for a marker has none
 		c.server.TryCloseWrite()
 	}
 	if l.shared.LowOnMemory {
@@ -238,6 +249,9 @@ func (l *eventLoop) update(c *conn) {
 		if c.waiting {
 			l.established(c)
 		}
+	}
+	if s.NeedsProcess() {
+		l.processes.waiting.Set(c, struct{}{})
 	}
 	if c.client.paused {
 		c.listenedAt = l.now()
@@ -295,6 +309,16 @@ func (c *conn) forwardEOF() {
 	}
 }
 
+// mayLeave reports whether c should now give up a server to which clients are no longer routed.
+func (l *eventLoop) mayLeave(c *conn) bool {
+	s := c.session
+	if l.readOnly && s.BlocksServer() {
+		return false // its request would block the next replica too
+	}
+	movable := s.CanMove() && (!c.changesShard || s.Quiet())
+	return c.waiting || movable || l.now()-l.dialer.routedAt >= lingerTimeout
+}
+
 // leave disconnects c from a server to which clients are no longer routed.
 func (l *eventLoop) leave(c *conn) {
 	if c.changesShard {
@@ -334,6 +358,7 @@ func (l *eventLoop) remove(c *conn) {
 	c.server.close()
 	c.client.close()
 	l.conns.Delete(c)
+	l.port.hosts.with(func(h *fairshare.Hosts) { h.Remove(c.host) })
 	l.stop.awaited.Delete(c)
 	l.release()
 	l.timers.Delete(c)

@@ -74,6 +74,9 @@ func (l *eventLoop) obstacle() string {
 	if len(l.route.servers) == 0 {
 		return cmp.Or(l.route.problem, "no sentinel has responded yet")
 	}
+	if fault := l.markers.fault(); fault != "" && l.dialer.failure == "" && len(l.shared.Members) == 0 {
+		return "no member delivers markers: " + fault
+	}
 	return cmp.Or(l.dialer.failure, "no response from "+l.route.servers[0])
 }
 
@@ -238,10 +241,20 @@ func mayPresentCertificate(nc net.Conn) bool {
 
 // connected starts c's handshake on its new upstream connection. u describes the transport.
 func (l *eventLoop) connected(c *conn, u session.Upstream) {
-	d := &l.dialer
 	l.touch(c)
-	u.Addr, u.Server, u.Reconfigured = c.addr, l.shared.ProcessAt(c.addr), l.readOnly && l.now() < d.reconfiguredUntil
+	u.Addr, u.Server, u.Reconfigured = c.addr, l.shared.ProcessAt(c.addr), l.reconfiguring()
 	c.session.Connect(u)
+}
+
+// reconfiguring reports whether the sentinels may just have disconnected all clients of a server, which has kept its role.
+// In no-loss mode over Redis they do that to each replica that they admit, and to a master that they park and promote again.
+func (l *eventLoop) reconfiguring() bool {
+	d := &l.dialer
+	if l.readOnly {
+		return l.now() < d.reconfiguredUntil || l.route.markers.on
+	}
+	justFailed := d.failedAt != 0 && l.now()-d.failedAt < attemptTimeout
+	return l.route.markers.on && (l.route.draining || justFailed)
 }
 
 func (l *eventLoop) dialFailed(c *conn, err error) {
@@ -292,8 +305,12 @@ func (l *eventLoop) detached(c *conn, cause string) {
 		}
 		d.failure, d.failures, d.failedAt, c.addr = c.addr+": "+cause, d.failures+1, l.now(), ""
 		d.backOff(l.now())
+		l.pollIfUnconfirmed(cause)
 	case l.readOnly && l.now() >= max(d.reconfiguredUntil, d.notBefore), l.route.draining && l.now() >= d.notBefore:
 		d.notBefore = l.now() + closeRedialDelay
+		if l.readOnly && l.shared.NeedsRunID() {
+			l.port.requestPoll() // the start of no-loss mode over Redis disconnects the replicas' clients too
+		}
 	}
 }
 

@@ -27,12 +27,14 @@ import (
 // proxiedSet is a replica set and a proxy that is told of the first sentinel only, in virtual time.
 type proxiedSet struct {
 	*vedettetest.Set
-	t    *testing.T
-	host *memnet.Host
+	t       *testing.T
+	host    *memnet.Host
+	network *memnet.Network // of host
 }
 
 func newProxiedSet(t *testing.T) *proxiedSet {
-	return &proxiedSet{vedettetest.StartSet(t, vedettetest.SetOptions{Server: []string{"protected-mode no"}}), t, memnet.New(1).Host("10.9.0.1")}
+	network := memnet.New(1)
+	return &proxiedSet{vedettetest.StartSet(t, vedettetest.SetOptions{Server: []string{"protected-mode no"}}), t, network.Host("10.9.0.1"), network}
 }
 
 func startProxiedSet(t *testing.T, tune func(*proxy.Options), sentinelRules ...any) *proxiedSet {

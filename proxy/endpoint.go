@@ -52,6 +52,9 @@ func (x *endpoint) open(ctx context.Context, refuse func(error)) (err error) {
 	}
 	x.router = newRouter(&x.opts, x.ports, refuse)
 	x.router.relay, x.router.names = x.relay, x.names
+	for _, p := range x.ports {
+		p.requestPoll = x.router.requestPoll
+	}
 	x.followMigration(refuse)
 	return err
 }

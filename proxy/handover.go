@@ -48,8 +48,19 @@ type savedPort struct {
 	Clock        time.Duration // the sessions' clock at SavedAt
 	MasterAddr   string        // empty during a migration
 	NoLoss, Safe bool
+	Markers      savedMarkers
 	Shared       session.SavedPort
 	Clients      []savedClient // in the order of their sockets
+}
+
+// savedMarkers is the state of no-loss mode over Redis.
+type savedMarkers struct {
+	On, Reads                bool
+	Members, RunIDs, ReplIDs []string
+}
+
+func (s savedMarkers) route() markerRoute {
+	return markerRoute{known: true, on: s.On, reads: s.Reads, members: s.Members, replIDs: s.ReplIDs}
 }
 
 type savedClient struct {
@@ -140,8 +151,11 @@ func (x *endpoint) save(ctx context.Context) *savedEndpoint {
 	router.call(ctx, func() { h.Readers = router.pool.save() })
 	for _, p := range x.ports {
 		saved := savedPort{Number: p.number(), ReadOnly: p.readOnly, Clock: h.SavedAt.Sub(p.started), Shared: p.loops[0].shared.SavePort()}
-		if r := p.loops[0].route; r.side == nil {
+		if r := p.loops[0].route; r.side == nil && !r.markers.undecided {
 			saved.MasterAddr, saved.NoLoss, saved.Safe = r.master, r.identity.NoLoss, r.identity.Safe
+			if m := r.markers; m.on {
+				saved.Markers = savedMarkers{On: true, Reads: m.reads, Members: m.members, RunIDs: r.identity.RunIDs, ReplIDs: m.replIDs}
+			}
 		}
 		for _, l := range p.loops {
 			saved.Clients = append(saved.Clients, l.stop.saved...)
@@ -165,6 +179,9 @@ func (x *endpoint) inherit(h *handover) {
 	for _, saved := range h.Ports {
 		if i := x.portIndex(&saved); i >= 0 {
 			x.ports[i].loops[0].shared.RestorePort(saved.Shared)
+		}
+		if saved.MasterAddr != "" && x.sameDeployment(h) { // it then takes a majority of the sentinels to end the mode
+			x.router.topology.markers = saved.Markers.route()
 		}
 	}
 }
@@ -206,7 +223,8 @@ func (x *endpoint) takeOver(h *handover, sockets []int) {
 func (p *port) restore(saved *savedPort, gap time.Duration) {
 	p.started = time.Now().Add(-saved.Clock - gap)
 	addr := saved.MasterAddr
-	last := route{master: addr, servers: []string{addr}, inherited: true, identity: session.Master{Addr: addr, NoLoss: saved.NoLoss, Safe: saved.Safe}}
+	last := route{master: addr, servers: []string{addr}, inherited: true, markers: saved.Markers.route(),
+		identity: session.Master{Addr: addr, RunIDs: saved.Markers.RunIDs, NoLoss: saved.NoLoss, Safe: saved.Safe}}
 	for _, l := range p.loops {
 		l.started, l.shared.Now, l.stall = p.started, saved.Clock+gap, loopStall{gap, saved.Clock + gap, saved.Clock + gap}
 		if addr == "" || p.opts.MigrateTo != nil || gap > p.opts.HoldTimeout {
@@ -230,9 +248,10 @@ func (l *eventLoop) adopt(saved savedClient, fd int) bool {
 	c.client = &socket{owner: c}
 	var err error
 	if c.client.Conn, err = l.poller.Adopt(fd, c.client); err == nil {
-		c.session, err = saved.Session.Restore(l.shared, l.sessionConfig(c.client.LocalAddr()))
+		c.session, err = saved.Session.Restore(l.shared, l.sessionConfig(c, c.client.LocalAddr()))
 	}
-	if err != nil || !c.client.Unix() && l.opts.TLSHandshake != nil || !saved.Local && l.opts.isLocal() && len(l.opts.LoadBalancers) == 0 {
+	admitsOnlyLocal := l.opts.isLocal() && len(l.opts.LoadBalancers)+len(l.opts.ContainerAddresses) == 0
+	if err != nil || (!c.client.Unix() && l.opts.TLSHandshake != nil) || (!saved.Local && admitsOnlyLocal) {
 		c.client.close()
 		return false
 	}

@@ -6,6 +6,8 @@ import (
 	"hash/crc32"
 	"os"
 	"reflect"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/vedette-ha/vedette/proxy/internal/session"
@@ -26,9 +28,12 @@ func TestReleasedHandoverIsReadWhole(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	addedLater := strings.Fields(`Ports.Shared.Identifiers.Extra Ports.Shared.ClientIDs Ports.Shared.ListedOn Ports.Shared.ListedMaxID
+		Ports.Shared.RunIDs Ports.Markers Ports.Clients.Session.Identifiers.Extra Ports.Clients.Session.ListedMaxID`)
 	var check func(name string, v reflect.Value)
 	check = func(name string, v reflect.Value) {
 		switch v = reflect.Indirect(v); {
+		case slices.Contains(addedLater, strings.TrimPrefix(name, "handover.")):
 		case v.IsZero():
 			t.Errorf("%s is zero", name)
 		case v.Kind() == reflect.Slice, v.Kind() == reflect.Array:

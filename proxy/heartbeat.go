@@ -61,6 +61,7 @@ func (l *sentinelLink) heartbeat() []any {
 	}
 	h.LinkFault, h.Probe, h.Leaving, h.Sentinel = l.d.relay.Status(), l.d.lastProbe(), l.d.leaving.Load(), o.SentinelID
 	h.Leaving = h.Leaving || !l.d.migration.serves(l.d)
+	l.d.reportMarkers(&h)
 	for _, p := range l.d.ports {
 		for _, loop := range p.loops {
 			loop.call(func() {

@@ -116,6 +116,7 @@ func (x *endpoint) gather(ctx context.Context, out *web.Samples) {
 	})
 	x.gatherRelay(out)
 	x.gatherProbe(out)
+	x.gatherMarkers(out)
 	for _, p := range x.ports {
 		gatherPort(p, out)
 	}
@@ -139,6 +140,7 @@ func gatherPort(p *port, out *web.Samples) {
 	gauge("vedette_proxy_connected_clients", "Open client connections.", s.Clients)
 	gauge("vedette_proxy_max_clients", "Limit of client connections.", p.opts.MaxClients)
 	gauge("vedette_proxy_waiting_clients", "Clients without a usable connection to a data server.", s.Waiting)
+	gauge("vedette_proxy_unconfirmed_clients", "Clients with a reply that waits for a marker.", s.Unconfirmed)
 	gauge("vedette_proxy_tunnels", "Open tunnels to data servers.", s.Tunnels)
 	gauge("vedette_proxy_tunneled_clients", "Clients that reach their data server through a tunnel.", s.Streams)
 	gauge("vedette_proxy_buffered_bytes", "Size of the buffers for requests and replies.", s.BufferedBytes)

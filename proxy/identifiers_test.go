@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/internal/testsupport/memnet"
 	"github.com/vedette-ha/vedette/proxy"
 	"github.com/vedette-ha/vedette/vedettetest"
 )
@@ -105,6 +106,68 @@ func TestScanRestartsWithItsReplica(t *testing.T) {
 		}
 		time.Sleep(30 * time.Second)
 		if keys := s.connect(s.host.Dial, readPort)("SCAN", cursor, "COUNT", 5000).Array[1].Array; len(keys) != 1000 {
+			t.Errorf("the scan continued on another process, and returned %d keys", len(keys))
+		}
+	})
+}
+
+// A listener has its ID from one replica. Another returns, and issues the same number.
+func TestRedirectWithAnIDThatTwoReplicasIssued(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := startProxiedSet(t, nil)
+		replicas := slices.SortedFunc(slices.Values(s.Servers[1:]), func(a, b *vedettetest.Server) int { return strings.Compare(a.Addr(), b.Addr()) })
+		replicas[0].Kill()
+		time.Sleep(15 * time.Second)
+		for range 100 {
+			s.connect(s.Dial, replicas[1].Addr())("QUIT")
+		}
+		listener := s.connect(s.host.Dial, readPort)
+		id := listener("CLIENT", "ID").Int
+		listener("SUBSCRIBE", "__redis__:invalidate")
+		replicas[0].Restart()
+		time.Sleep(30 * time.Second)
+		for range id {
+			s.connect(s.host.Dial, readPort)("CLIENT", "ID")
+		}
+		reader := s.connect(s.host.Dial, readPort)
+		reader("CLIENT", "TRACKING", "ON", "REDIRECT", id)
+		reader("GET", "cached")
+		s.connect(s.host.Dial, mainPort)("SET", "cached", 1)
+		time.Sleep(time.Second)
+		if v := listener("PING"); len(v.Array) != 3 || v.Array[0].Text() != "message" {
+			t.Errorf("the listener got no invalidation: %v", v.Array)
+		}
+	})
+}
+
+// The master has no PROXY.ATTACH, like Redis, and the client may not run INFO. The proxy's own user notices a restart.
+func TestScanRestartsWithAPlainMaster(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		lines := []string{"protected-mode no", "appendonly yes", "appendfsync always", `rename-command PROXY.ATTACH ""`, "user ann on >pw ~* +@all -info"}
+		s := &proxiedSet{Set: vedettetest.StartSet(t, vedettetest.SetOptions{Server: lines}), t: t, host: memnet.New(1).Host("10.9.0.1")}
+		s.startProxy(func(o *proxy.Options) {
+			o.ReadPort = 0
+			o.DialServer = func(ctx context.Context, network, addr string) (net.Conn, error) {
+				nc, err := s.Dial(ctx, network, addr)
+				if err != nil {
+					return nil, errors.New("no route to host")
+				}
+				return nc, nil
+			}
+		})
+		scan := func(cursor string, count int) resp.Value {
+			do := s.connect(s.host.Dial, mainPort)
+			do("AUTH", "ann", "pw")
+			return do("SCAN", cursor, "COUNT", count)
+		}
+		s.connect(s.host.Dial, mainPort)("EVAL", "for i = 1, 1000 do redis.call('SET', i, i) end", 0)
+		s.connect(s.Dial, s.SentinelAddrs()[0])("SENTINEL", "PAUSE", s.Name)
+		time.Sleep(3 * time.Second)
+		cursor, master := scan("0", 400).Array[0].Text(), s.Master()
+		master.Kill()
+		master.Restart()
+		time.Sleep(30 * time.Second)
+		if keys := scan(cursor, 5000).Array[1].Array; len(keys) != 1000 {
 			t.Errorf("the scan continued on another process, and returned %d keys", len(keys))
 		}
 	})

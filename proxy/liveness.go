@@ -2,11 +2,15 @@ package proxy
 
 import (
 	"context"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/client"
 	"github.com/vedette-ha/vedette/internal/heartbeat"
+	"github.com/vedette-ha/vedette/internal/info"
 	"github.com/vedette-ha/vedette/internal/netpoll"
+	"github.com/vedette-ha/vedette/proxy/internal/session"
 )
 
 // A firewall that forgets a connection drops its packets without telling either end. The proxy listens to
@@ -44,6 +48,7 @@ type serverListener struct {
 
 	aliveSince time.Time // start of the current series of heartbeats; zero if there is none
 	checkedAt  time.Time
+	named      bool // the last heartbeat named a request
 }
 
 func (l *serverListener) report(ctx context.Context, r heartbeat.Report) {
@@ -67,6 +72,9 @@ func (l *serverListener) alive(ctx context.Context, r heartbeat.Report) {
 	if l.aliveSince.IsZero() {
 		l.aliveSince = r.At
 	}
+	if r.Beat.Request.ID != "" || l.named {
+		l.noteRunning(ctx, r.Beat.Request)
+	}
 	if !r.Forgotten.IsZero() {
 		for _, loop := range loopsOf(l.d.ports) {
 			loop.post(func() { loop.reopenForgotten(l.addr, r.Forgotten) })
@@ -86,6 +94,22 @@ func (l *serverListener) alive(ctx context.Context, r heartbeat.Report) {
 			})
 		}
 	}
+}
+
+// noteRunning passes on which request is blocking the server. The zero value means that none is anymore.
+func (l *serverListener) noteRunning(ctx context.Context, r info.RunningRequest) {
+	l.named = r.ID != ""
+	for _, loop := range loopsOf(l.d.ports) {
+		loop.post(func() { loop.shared.NoteRunning(l.addr, r) })
+	}
+	l.d.call(ctx, func() { l.d.blockedAt[l.addr] = time.Now() })
+}
+
+// listenedTo returns the servers whose heartbeats the proxy needs. That includes a blocked replica that has left the
+// read port, because the session that blocks it stays.
+func (d *router) listenedTo() []string {
+	maps.DeleteFunc(d.blockedAt, func(_ string, at time.Time) bool { return time.Since(at) > session.NamingLifetime })
+	return slices.Concat(d.readers, []string{d.topology.master().Addr}, slices.Sorted(maps.Keys(d.blockedAt)))
 }
 
 // expectFailover makes the links poll often, if addr, which has stopped sending heartbeats, is the master.

@@ -12,10 +12,12 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/vedette-ha/vedette/internal/fairshare"
 	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/internal/netpoll"
 	"github.com/vedette-ha/vedette/internal/ordered"
 	"github.com/vedette-ha/vedette/internal/signals"
+	"github.com/vedette-ha/vedette/internal/text/bit"
 	"github.com/vedette-ha/vedette/internal/tlsconfig"
 	"github.com/vedette-ha/vedette/proxy/internal/session"
 )
@@ -65,10 +67,12 @@ type eventLoop struct {
 	// resubscribedOn is the master on which no subscriber waits for a connection; nil if one does.
 	resubscribedOn atomic.Pointer[string]
 
-	route   route
-	dialer  dialer
-	tunnels tunnels
-	stats   loopStats
+	route     route
+	dialer    dialer
+	tunnels   tunnels
+	markers   markerSubscriptions
+	processes processChecks
+	stats     loopStats
 }
 
 // loopStats are the counters and gauges of an event loop.
@@ -78,6 +82,7 @@ type loopStats struct {
 	BufferedBytes int
 	Tunnels       int
 	Streams       int // upstream connections within tunnels
+	Unconfirmed   int // clients with a reply that waits for a marker
 	Accepted      uint64
 	Rejected      uint64 // connections refused at the client limit
 	Requests      uint64
@@ -162,6 +167,8 @@ func (l *eventLoop) run(ctx context.Context) error {
 				l.handleTunnel(t)
 			} else if p, ok := ev.Owner.(*probeStream); ok {
 				p.read(l)
+			} else if m, ok := ev.Owner.(*markerSubscription); ok {
+				l.readMarkers(m)
 			}
 		}
 		l.runInbox()
@@ -171,6 +178,8 @@ func (l *eventLoop) run(ctx context.Context) error {
 		l.limitMemory()
 		l.announceSubscribers()
 		l.startDials(ctx)
+		l.maintainMarkers(ctx)
+		l.checkProcesses(ctx)
 	}
 	return nil
 }
@@ -183,9 +192,9 @@ func (l *eventLoop) pollTimeout() time.Duration {
 		return 0
 	case l.dialer.queued() > 0:
 		return probeInterval
-	case l.timers.Len() > 0, l.stop.step != serving:
+	case l.timers.Len() > 0, l.processes.waiting.Len() > 0, l.stop.step != serving:
 		return timerResolution
-	case l.conns.Len()+l.closing.Len()+l.tunnels.servers.Len() > 0, l.peak.bytes >= minReleasedBytes, l.symptoms.clients.Watching():
+	case l.conns.Len()+l.closing.Len()+l.tunnels.servers.Len()+l.markers.Len() > 0, l.peak.bytes >= minReleasedBytes, l.symptoms.clients.Watching():
 		return sweepInterval
 	}
 	return -1
@@ -219,24 +228,29 @@ func (l *eventLoop) cleanUp() {
 	}
 	l.closing.trim(l.now(), 0)
 	l.closeTunnels()
+	l.processes.close()
+	for _, m := range l.markers.All() {
+		l.closeSubscription(m)
+	}
 	l.dialer.running.Wait()
 	l.poller.Close()
 }
 
 func (l *eventLoop) add(nc net.Conn) {
 	free := l.opts.MaxClients - int(l.port.clients.Add(1))
-	if free < 0 {
+	if !l.findSlot(fairshare.HostOf(clientAddr(nc)), free+1) {
 		l.release()
 		l.stats.Rejected++
 		signals.Of(&l.opts.Log).Connection(nc, frontend.ErrTooMany)
 		frontend.Refuse(nc, frontend.ErrTooMany)
 		return
 	}
-	l.closing.trim(l.now(), free/len(l.port.loops)) // they use file descriptors too
-	cfg := l.sessionConfig(nc.LocalAddr().String())
-	cfg.ClientAddr, cfg.Secret, cfg.CertificateNames = clientAddr(nc), rand.Text(), string(tlsconfig.ClientNamesOf(nc))
+	l.closing.trim(l.now(), max(free, 0)/len(l.port.loops)) // they use file descriptors too
 	_, secured := nc.(*tls.Conn)
-	c := &conn{session: session.New(l.shared, cfg), client: new(socket), local: frontend.IsLocal(nc), secured: secured}
+	c := &conn{client: new(socket), local: frontend.IsLocal(nc), secured: secured}
+	cfg := l.sessionConfig(c, nc.LocalAddr().String())
+	cfg.ClientAddr, cfg.Secret, cfg.CertificateNames = clientAddr(nc), rand.Text(), string(tlsconfig.ClientNamesOf(nc))
+	c.session = session.New(l.shared, cfg)
 	if err := c.client.open(l.poller, nc, c); err != nil {
 		l.opts.Log.Warn().Err(err).Msg("Failed to register a client connection")
 		l.release()
@@ -246,13 +260,15 @@ func (l *eventLoop) add(nc net.Conn) {
 	l.register(c)
 }
 
-func (l *eventLoop) sessionConfig(localAddr string) session.Config {
-	return session.Config{ReadOnly: l.readOnly, CloseSubscribers: l.opts.CloseSubscribers, Host: l.opts.announcedHost(localAddr)}
+func (l *eventLoop) sessionConfig(c *conn, localAddr string) session.Config {
+	return session.Config{ReadOnly: l.readOnly, CloseSubscribers: l.opts.CloseSubscribers, Host: l.opts.announcedHost(localAddr), Owner: c}
 }
 
 // register starts serving c, which is already counted as a client.
 func (l *eventLoop) register(c *conn) {
 	c.server, c.clientAddr = new(socket), c.session.ClientAddr()
+	c.host = fairshare.HostOf(c.clientAddr)
+	l.port.hosts.with(func(h *fairshare.Hosts) { h.Add(c.host) })
 	c.session.Hold(l.route.draining)
 	l.conns.Set(c, struct{}{})
 	l.stats.Accepted++
@@ -289,6 +305,7 @@ func (l *eventLoop) sweep(ctx context.Context) {
 	l.closing.trim(l.now(), l.opts.MaxClients)
 	l.maintainTunnels(ctx)
 	l.recordSymptoms()
+	l.reportShares()
 	l.sweptAt = l.now()
 }
 
@@ -296,6 +313,9 @@ func (l *eventLoop) sweep(ctx context.Context) {
 func (l *eventLoop) snapshot() (s loopStats) {
 	l.call(func() {
 		s = l.stats
+		for c := range l.conns.All() {
+			s.Unconfirmed += bit.Of(c.session.AwaitsMarker())
+		}
 		s.Tunnels, s.Streams, _ = l.poller.TunnelStats()
 		s.Clients, s.Requests, s.Recovered, s.Closed = l.conns.Len(), l.shared.Requests, l.shared.Recovered, maps.Clone(s.Closed)
 	})

@@ -1,11 +1,9 @@
 package proxy
 
 import (
-	"cmp"
 	"errors"
 	"math"
 	"runtime/debug"
-	"slices"
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/text/conf"
@@ -13,7 +11,7 @@ import (
 )
 
 // An event loop limits the memory of its sessions in two steps. Above half of the limit, they buffer as little as
-// they can. At the limit, the largest ones stop keeping requests for a failover, or are closed.
+// they can. At the limit, those of the heaviest client stop keeping requests for a failover, or are closed.
 
 // ParseMaxMemory parses a value of [Options.MaxMemory], written as in redis.conf.
 func ParseMaxMemory(text string) (int, error) {
@@ -86,27 +84,25 @@ func (l *eventLoop) trimSessions() {
 // minShedBytes is the size below which a session is not passed through to spare a larger one from being closed.
 const minShedBytes = 256 << 10
 
-// evict frees an eighth of the limit, beginning with the largest session. It closes sessions only if passing
+// evict frees an eighth of the limit, beginning with the heaviest client. It closes sessions only if passing
 // them through is not enough.
 func (l *eventLoop) evict() {
 	l.trimSessions()
-	conns := l.conns.Keys()
-	largestFirst := func(free func(*conn)) {
-		slices.SortStableFunc(conns, func(a, b *conn) int { return cmp.Compare(b.buffered, a.buffered) })
-		for i := 0; i < len(conns) && l.stats.BufferedBytes > l.maxMemory/8*7; i++ {
-			free(conns[i])
+	l.reportMemory(l.rankByMemory())
+	heaviestFirst := func(free func(*conn)) {
+		ranked := l.rankByMemory()
+		for i := 0; i < len(ranked) && l.stats.BufferedBytes > l.maxMemory/8*7; i++ {
+			free(ranked[i].Conn)
 		}
 	}
-	largestFirst(func(c *conn) {
+	heaviestFirst(func(c *conn) {
 		if c.buffered >= minShedBytes {
 			l.shed(c)
 		}
 	})
-	largestFirst(func(c *conn) {
+	heaviestFirst(func(c *conn) {
 		if !l.shed(c) {
-			c.session.Close(session.BufferLimit)
-			c.client.close()
-			l.update(c)
+			l.abort(c, session.BufferLimit)
 		}
 	})
 }

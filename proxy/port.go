@@ -35,10 +35,12 @@ type port struct {
 	started   time.Time
 	loops     []*eventLoop
 	clients   atomic.Int64           // those that count toward Options.MaxClients
+	hosts     hostCounts             // those that an event loop has registered
 	selfCheck atomic.Pointer[string] // source address of the running checkReachable, which is no client
 	posted    atomic.Pointer[route]  // the last route that the loops were given
 	// stopListening closes the listeners, and returns once all accepted clients are with the event loops.
 	stopListening func()
+	requestPoll   func() // see router.requestPoll
 }
 
 func newPort(opts *Options, readOnly bool) (*port, error) {
@@ -135,6 +137,7 @@ func (p *port) snapshot() (total loopStats, running bool) {
 		total.BufferedBytes += s.BufferedBytes
 		total.Tunnels += s.Tunnels
 		total.Streams += s.Streams
+		total.Unconfirmed += s.Unconfirmed
 		total.Accepted += s.Accepted
 		total.Rejected += s.Rejected
 		total.Requests += s.Requests

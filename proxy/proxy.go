@@ -5,8 +5,9 @@
 // The proxy keeps no state on disk, and several can serve the same replica set.
 //
 // Reading order: proxy.go, sets.go, endpoint.go, router.go, topology.go and sentinel_link.go (following the sentinels),
-// route.go, port.go, loop.go, conn.go, dialer.go, tunnels.go, heartbeat.go (drains), probe.go, replicas.go (read
-// port), liveness.go, self_check.go, symptoms.go, relay.go, names.go, memory.go, upstream_close.go, hangup.go,
+// route.go, port.go, loop.go, conn.go, dialer.go, tunnels.go, heartbeat.go (drains), process_check.go, marker_mode.go and
+// markers.go (no-loss mode over Redis), probe.go, replicas.go (read
+// port), liveness.go, self_check.go, symptoms.go, relay.go, names.go, memory.go, shares.go, upstream_close.go, hangup.go,
 // shutdown.go, handover.go, handover_sets.go, migration.go, cluster.go and shards.go (Redis Cluster).
 package proxy
 
@@ -18,12 +19,12 @@ import (
 	"net/netip"
 	"os"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/rs/zerolog"
 
 	"github.com/vedette-ha/vedette/internal/client"
+	"github.com/vedette-ha/vedette/internal/fairshare"
 	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/internal/platform/fdstore"
 	"github.com/vedette-ha/vedette/internal/probe"
@@ -78,7 +79,10 @@ type Options struct {
 	Timeout      time.Duration // for a reply from a sentinel or to a health check
 
 	Bind []string
-	Port int
+	// ContainerAddresses are further addresses for this host's containers, such as that of Docker's bridge. They need
+	// not exist yet, and do not make the proxy one that other hosts use.
+	ContainerAddresses []string
+	Port               int
 	// ShardPorts, if set, means that Master names a supervised Redis Cluster. Shard N is served on the Nth of these ports,
 	// and Port redirects there. The limits apply to each port. ReadPort and MigrateTo must be unset.
 	ShardPorts PortRange
@@ -218,16 +222,26 @@ func (o *Options) newListeners() *frontend.Listeners {
 	return listeners
 }
 
-// limitHandshakes returns o.TLSHandshake, limited to MaxClients pending handshakes. They use file
-// descriptors before they count as clients.
+// limitHandshakes returns o.TLSHandshake, limited to MaxClients pending handshakes, of which each host gets a share.
+// They use file descriptors before they count as clients.
 func limitHandshakes(o *Options) web.HandshakeFunc {
 	if o.TLSHandshake == nil {
 		return nil
 	}
-	var pending atomic.Int64
+	var counts hostCounts
+	var pending int // guarded like counts
 	return func(ctx context.Context, nc net.Conn) (net.Conn, error) {
-		defer pending.Add(-1)
-		if pending.Add(1) > int64(o.MaxClients) {
+		host, refused := fairshare.HostOf(clientAddr(nc)), false
+		counts.with(func(h *fairshare.Hosts) {
+			refused = pending >= o.MaxClients || h.Exceeds(host, o.MaxClients-pending)
+			h.Add(host)
+			pending++
+		})
+		defer counts.with(func(h *fairshare.Hosts) {
+			h.Remove(host)
+			pending--
+		})
+		if refused {
 			nc.Close()
 			return nil, frontend.ErrTooMany
 		}
@@ -264,7 +278,7 @@ func (x *Proxy) awaitLoops() {
 }
 
 func (o *Options) listenConfig(number int, readOnly bool) frontend.ListenConfig {
-	cfg := frontend.ListenConfig{Port: number, Bind: o.Bind, Backlog: listenBacklog}
+	cfg := frontend.ListenConfig{Port: number, Bind: o.Bind, Ahead: o.ContainerAddresses, Backlog: listenBacklog}
 	if !readOnly {
 		cfg.UnixSocket, cfg.UnixSocketPerm = o.UnixSocket, o.UnixSocketPerm
 	}

@@ -101,15 +101,14 @@ func (p *replicaPool) observeReplica(addr string, s sample) {
 	}
 }
 
-// observeProcess reports whether a replica has restarted. It then leaves the read port, because sessions that have
-// already reconnected take it for the previous process.
-func (p *replicaPool) observeProcess(addr, runID string) (restarted bool) {
+// observeProcess takes a replica that has restarted off the read port, because sessions that have already
+// reconnected take it for the previous process.
+func (p *replicaPool) observeProcess(addr, runID string) {
 	previous := cmp.Or(p.runIDs[addr], runID)
-	if p.runIDs[addr] = cmp.Or(runID, previous); p.runIDs[addr] == previous {
-		return false
+	p.runIDs[addr] = cmp.Or(runID, previous)
+	if p.runIDs[addr] != previous {
+		p.replicas[addr].currentAt = time.Time{}
 	}
-	p.replicas[addr].currentAt = time.Time{}
-	return true
 }
 
 func (p *replicaPool) save() (saved []savedReplica) {
@@ -213,6 +212,23 @@ func (d *router) sampleServer(ctx context.Context, addr string) {
 		zone = latest.zone
 		d.call(ctx, func() { d.observeServer(addr, latest) })
 		if !sleep(ctx, retryDelay(err, min(d.opts.MaxLag/10, maxSampleInterval)), nil) {
+			return
+		}
+	}
+}
+
+// watchProcess notices the restarts of a master that tells sessions no run ID, until ctx is canceled.
+func (d *router) watchProcess(ctx context.Context, addr string) {
+	s := sampler{opts: d.opts, addr: addr}
+	defer s.close()
+	for {
+		reused := s.conn != nil
+		text, err := s.info(ctx)
+		if err != nil && reused {
+			continue
+		}
+		d.noteProcess(addr, parseSample(time.Time{}, text).runID)
+		if !sleep(ctx, retryDelay(err, maxSampleInterval), nil) {
 			return
 		}
 	}

@@ -16,14 +16,17 @@ type route struct {
 	busy    bool     // a sentinel reports that master is stuck in a script
 	// the time within which the sentinels would replace a master that reports errors, or 0 if they would not
 	replacedWithin time.Duration
-	failing        bool // a sentinel has had no valid reply from master for a while
-	draining       bool // a planned failover is running, so new requests are held
-	planned        bool // master was promoted by a planned failover
-	lossless       bool // the planned failover that has just ended is proven to have lost no write
-	drainTimedOut  bool // that failover has switched the master without waiting for all proxies
+	downAfter      time.Duration // down-after-milliseconds
+	failing        bool          // a sentinel has had no valid reply from master for a while
+	draining       bool          // a planned failover is running, so new requests are held
+	planned        bool          // master was promoted by a planned failover
+	lossless       bool          // the planned failover that has just ended is proven to have lost no write
+	drainTimedOut  bool          // that failover has switched the master without waiting for all proxies
 
 	identity  session.Master // tells the master from another process at its address
 	inherited bool           // master is the last one that the previous process knew
+
+	markers markerRoute
 
 	shard int // in a cluster, the number of the master's shard; 0 keeps the current one
 
@@ -44,7 +47,9 @@ func (l *eventLoop) setRoute(r route) {
 	}
 	l.route = r
 	l.shared.Draining, l.shared.ReplacedWithin, l.shared.MasterFailing = r.draining, r.replacedWithin, r.failing
-	l.shared.Master = r.identity
+	l.shared.Master, l.shared.DownAfter = r.identity, r.downAfter
+	l.shared.Master.ReplIDs, l.shared.Master.Undecided = r.markers.replIDs, r.markers.undecided
+	l.setMarkerMode(&r.markers)
 	if r.migrating {
 		l.shared.NoteNewMaster() // hides the errors of a fence
 	}

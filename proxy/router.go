@@ -44,14 +44,16 @@ type router struct {
 	samplers map[string]context.CancelFunc
 	// stops the goroutine that listens to each data server's heartbeats, by address
 	listeners  map[string]context.CancelFunc
+	blockedAt  map[string]time.Time      // when each server last named a request, by address
 	wakes      map[string]chan struct{}  // triggers a poll of each sentinel, by address
 	alertUntil atomic.Pointer[time.Time] // see expectFailover
 	running    sync.WaitGroup
 
-	prober  map[string]context.CancelFunc // stops the goroutine that probes the master, by its address
-	probed  atomic.Pointer[proxymsg.Probe]
-	login   loginWatch
-	leaving atomic.Bool // the proxy is shutting down
+	prober    map[string]context.CancelFunc // stops the goroutine that probes the master, by its address
+	probed    atomic.Pointer[proxymsg.Probe]
+	login     loginWatch
+	preflight markerPreflight
+	leaving   atomic.Bool // the proxy is shutting down
 	// registered counts the sentinels that have accepted a heartbeat, but none that says so.
 	registered atomic.Int32
 }
@@ -60,8 +62,9 @@ func newRouter(opts *Options, ports []*port, fail func(error)) *router {
 	return &router{opts: opts, id: rand.Text(), ports: ports, fail: fail, inbox: make(chan func()),
 		master: opts.Master, polls: make(chan struct{}, 1), stopped: make(chan struct{}),
 		topology: newTopology(opts.Sentinels), links: map[string]context.CancelFunc{}, samplers: map[string]context.CancelFunc{},
-		listeners: map[string]context.CancelFunc{}, wakes: map[string]chan struct{}{}, prober: map[string]context.CancelFunc{},
-		pool: replicaPool{maxLag: opts.MaxLag, replicas: map[string]*replica{}, runIDs: map[string]string{}}}
+		listeners: map[string]context.CancelFunc{}, blockedAt: map[string]time.Time{}, wakes: map[string]chan struct{}{}, prober: map[string]context.CancelFunc{},
+		preflight: markerPreflight{running: map[string]context.CancelFunc{}},
+		pool:      replicaPool{maxLag: opts.MaxLag, replicas: map[string]*replica{}, runIDs: map[string]string{}}}
 }
 
 // run follows the sentinels until ctx is canceled.
@@ -111,11 +114,16 @@ func (d *router) updateLinks(ctx context.Context) {
 	})
 	maps.DeleteFunc(d.wakes, func(addr string, _ chan struct{}) bool { return d.links[addr] == nil })
 	if t.master().Addr != "" {
-		d.reconcile(ctx, d.listeners, append(slices.Clone(d.readers), t.master().Addr), d.listenToServer)
+		d.reconcile(ctx, d.listeners, d.listenedTo(), d.listenToServer)
 		d.reconcile(ctx, d.prober, []string{t.master().Addr}, d.probeMaster)
+		d.reconcile(ctx, d.preflight.running, d.preflightServers(), d.checkSubscription)
 	}
-	if d.opts.ReadPort != 0 && t.master().Addr != "" {
+	switch {
+	case t.master().Addr == "":
+	case d.opts.ReadPort != 0:
 		d.reconcile(ctx, d.samplers, append(t.replicas(), t.master().Addr), d.sampleServer)
+	case d.ports[0].loops[0].shared.NeedsRunID():
+		d.reconcile(ctx, d.samplers, []string{t.master().Addr}, d.watchProcess)
 	}
 }
 
@@ -175,16 +183,24 @@ func (d *router) observe(addr string, r report) {
 }
 
 func (d *router) observeServer(addr string, s sample) {
+	d.noteProcess(addr, s.runID)
 	if addr == d.topology.master().Addr {
 		d.pool.observeMaster(s)
-	} else if d.pool.observeReplica(addr, s); d.pool.observeProcess(addr, s.runID) {
-		for _, p := range d.ports {
-			if p.readOnly { // sessions of the main port learn the run ID themselves
-				p.loops[0].shared.NoteRestart(addr)
-			}
-		}
+	} else {
+		d.pool.observeReplica(addr, s)
+		d.pool.observeProcess(addr, s.runID)
 	}
 	d.publish()
+}
+
+// noteProcess tells the ports the run ID of a server, if a sample has one. Any goroutine may call it.
+func (d *router) noteProcess(addr, runID string) {
+	if runID == "" {
+		return
+	}
+	for _, p := range d.ports {
+		p.loops[0].shared.NoteProcess(addr, runID)
+	}
 }
 
 // readRoute derives the route of the read-only port from r, that of the main port. Reads are not paused

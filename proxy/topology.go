@@ -43,6 +43,13 @@ type topology struct {
 	// problem field.
 	reports map[string]report
 
+	markers markerRoute
+	// confirmed is the last master whose process the sentinels have named.
+	confirmed struct {
+		master discovery.Config
+		runIDs []string
+	}
+
 	drainedFrom   discovery.Config // the master when the current planned failover began
 	lossless      bool             // the latest report ended a planned failover that provably lost no write
 	drainTimedOut bool             // the latest report ended one that did not wait for all proxies
@@ -71,6 +78,11 @@ func (t *topology) observe(now time.Time, addr string, r report) {
 	}
 	known := t.tracker.Sentinels()
 	maps.DeleteFunc(t.reports, func(addr string, _ report) bool { return !slices.Contains(known, addr) })
+	_, count := t.tracker.Count()
+	t.markers = t.markers.next(t.current(), count)
+	if ids := t.runIDs(); len(ids) > 0 {
+		t.confirmed.master, t.confirmed.runIDs = t.master(), ids
+	}
 	o := r.order
 	t.lossless = wasDraining && !t.draining() && o.Lossless && o.ID == previous.order.ID &&
 		o.FromEpoch == t.drainedFrom.Epoch && o.ToEpoch == t.master().Epoch
@@ -130,15 +142,40 @@ func (t *topology) masterSilentSince() time.Time {
 	return slices.MaxFunc(since, time.Time.Compare)
 }
 
+// runIDs returns the processes that the responsive sentinels have confirmed as master.
+func (t *topology) runIDs() (ids []string) {
+	master := t.master()
+	for _, r := range t.current() {
+		if r.order.RunID == "" || r.order.RunEpoch != master.Epoch {
+			continue
+		}
+		confirmed := []string{r.order.RunID}
+		// A sentinel reports the address of the replica that it has promoted before the new config epoch.
+		for i, server := range r.Servers {
+			if i > 0 && server.Addr == master.Addr && server.ID != "" {
+				confirmed = append(confirmed, server.ID)
+			}
+		}
+		for _, id := range confirmed {
+			if !slices.Contains(ids, id) {
+				ids = append(ids, id)
+			}
+		}
+	}
+	return ids
+}
+
 // identity returns what the sentinels report about the master's process. While none responds, their last
-// no-loss state still applies, but their run IDs do not: they could not confirm a restart.
+// no-loss state still applies, but their run IDs do not: they could not confirm a restart. In no-loss mode over
+// Redis they do, because a restarted master cannot serve without the sentinels anyway.
 func (t *topology) identity() session.Master {
 	master, current := t.master(), t.current()
-	m := session.Master{Addr: master.Addr}
-	for _, r := range current {
-		if o := r.order; o.RunID != "" && o.RunEpoch == master.Epoch && !slices.Contains(m.RunIDs, o.RunID) {
-			m.RunIDs = append(m.RunIDs, o.RunID)
+	m := session.Master{Addr: master.Addr, RunIDs: t.runIDs()}
+	if t.markers.on {
+		if t.confirmed.master == master {
+			m.RunIDs = t.confirmed.runIDs
 		}
+		return m
 	}
 	if len(current) == 0 {
 		for _, r := range t.reports {
@@ -148,7 +185,9 @@ func (t *topology) identity() session.Master {
 		}
 	}
 	for _, r := range current {
-		m.NoLoss, m.Safe = m.NoLoss || r.noLoss != "" && r.noLoss != "starting", m.Safe || r.noLoss == "safe"
+		if !r.marks() {
+			m.NoLoss, m.Safe = m.NoLoss || r.noLoss != "" && r.noLoss != "starting", m.Safe || r.noLoss == "safe"
+		}
 	}
 	return m
 }
@@ -157,9 +196,10 @@ func (t *topology) identity() session.Master {
 func (t *topology) route() route {
 	if master := t.master(); master.Addr != "" {
 		r := route{master: master.Addr, servers: []string{master.Addr}, draining: t.draining(), lossless: t.lossless,
-			drainTimedOut: t.drainTimedOut, identity: t.identity()}
+			drainTimedOut: t.drainTimedOut, identity: t.identity(), markers: t.markers}
 		for _, s := range t.current() {
 			r.busy, r.planned = r.busy || s.busy, r.planned || s.order.PlannedEpoch != 0 && s.order.PlannedEpoch == master.Epoch
+			r.downAfter = max(r.downAfter, milliseconds(s.Fields, "down-after-milliseconds"))
 			// A master that has been failing for longer evidently cannot be replaced.
 			if limit := s.downAfter + failoverTime; s.downAfter > 0 && s.silence < limit {
 				r.replacedWithin, r.failing = max(r.replacedWithin, limit), r.failing || s.silence >= min(minSilence, s.downAfter/2)

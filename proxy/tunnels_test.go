@@ -347,7 +347,7 @@ func TestAFormerMasterIsDialedAfresh(t *testing.T) {
 func TestAStalledServerKeepsItsTunnel(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		set := vedettetest.StartSet(t, vedettetest.SetOptions{Server: []string{"protected-mode no", "enable-debug-command yes"}})
-		s := &proxiedSet{set, t, memnet.New(1).Host("10.9.0.1")}
+		s := &proxiedSet{Set: set, t: t, host: memnet.New(1).Host("10.9.0.1")}
 		s.startProxy(func(o *proxy.Options) { o.Threads = 1 })
 		do := s.clients(mainPort, 1)[0]
 		for _, sentinel := range s.Sentinels {

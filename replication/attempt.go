@@ -61,6 +61,7 @@ type Attempt struct {
 	// guarded makes the attempt reject a master that lacks some of this server's writes. No-loss mode
 	// detects a stale master by its term instead.
 	guarded bool
+	damaged bool // the local dataset is unknown, so no master is known to have its writes
 	waiver  rescueWaiver
 	permit  *atomic.Value
 	refused atomic.Bool // the master was rejected because it lacks local writes
@@ -82,6 +83,9 @@ type Attempt struct {
 	// skipPing is set after the master was at maxclients. A Vedette master admits a replica regardless, but
 	// without a password it takes a connection that begins with PING for a client.
 	skipPing bool
+
+	asksStored bool   // see queryStored
+	stored     string // the master's reply; valid after Run returns
 }
 
 // Outcome is the result of a successful attempt. A partial resync sets Conn, and NewID if the master
@@ -153,7 +157,7 @@ func newAttempt(n *Node, now time.Time) *Attempt {
 		host: n.link.host, port: n.link.port, addr: addrOf(n.link.host, n.link.port),
 		conf: n.conf, opt: n.opt, failover: n.failover.state == FailoverInProgress,
 		local: n.Dataset(), monitored: n.guard.monitored, guarded: n.guard.monitored && !n.noLoss.enabled, permit: &n.guard.permit,
-		linkID: n.link.id, began: now, seeks: n.stream.seeks,
+		linkID: n.link.id, began: now, seeks: n.stream.seeks, damaged: n.Damaged(), asksStored: n.disk.stored.asks,
 	}
 	if n.opt.NodeID != nil {
 		a.nodeID = n.opt.NodeID()
@@ -274,6 +278,9 @@ func (h *handshake) run(ctx context.Context) (Outcome, error) {
 		return Outcome{}, err
 	}
 	if err := h.verifyNode(); err != nil {
+		return Outcome{}, err
+	}
+	if err := h.queryStored(); err != nil {
 		return Outcome{}, err
 	}
 	if err := h.keepCopyIDIfBehind(); err != nil {

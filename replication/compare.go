@@ -97,10 +97,15 @@ func (h *handshake) acceptFullSync(ctx context.Context, full *FullSync) error {
 // or operator has permitted the sync.
 func (h *handshake) checkReplicaGuard() error {
 	permit := h.permit.Load()
-	if !h.guarded || h.master.Contains(h.local) || permit == anyMaster || permit == ReplID(h.master.Chain.ID()) {
+	hasAllWrites := !h.damaged && h.master.Contains(h.local)
+	if !h.guarded || hasAllWrites || permit == anyMaster || permit == ReplID(h.master.Chain.ID()) {
 		return nil
 	}
 	h.refused.Store(true)
+	if h.damaged {
+		h.logf(Notice, "Waiting for the sentinels to confirm MASTER %s before its dataset replaces the damaged files", h.addr)
+		return errMasterLacksData
+	}
 	h.logf(Warning, "MASTER %s lacks writes that this replica has (its dataset is %s). Keeping the data until the "+
 		"sentinels decide. To discard them, send REPLICAOF %s %d", h.addr, lineage.Compare(h.master, h.local), h.host, h.port)
 	return errMasterLacksData

@@ -20,6 +20,7 @@ import (
 type guard struct {
 	monitored bool
 	inShard   bool      // a cluster node in a shard with replicas
+	damaged   bool      // see [Node.MarkDamaged]
 	confirmed bool      // a sentinel or operator has confirmed the role since startup
 	gateUntil time.Time // until when a restarted master blocks writes (startup gate); zero if open
 
@@ -108,7 +109,7 @@ func (n *Node) confirmRole() {
 // expireGate lets a restarted master accept writes if no sentinel has confirmed its role in time.
 // No-loss mode waits without a limit.
 func (n *Node) expireGate(now time.Time) {
-	if !n.Gated() || now.Before(n.guard.gateUntil) || n.noLoss.enabled {
+	if !n.Gated() || now.Before(n.guard.gateUntil) || n.noLoss.enabled || n.Damaged() {
 		return
 	}
 	if n.guard.monitored {
@@ -134,6 +135,8 @@ func (n *Node) execGuardCommand(arg string, now time.Time) (known bool, err erro
 	case !n.IsMaster():
 		n.Monitor()
 		n.permitSync(ReplID(arg), now)
+	case n.Damaged():
+		return true, errDamaged
 	case ReplID(arg) != n.stream.id:
 		return true, errGuardReplIDMismatch
 	default:
@@ -215,6 +218,8 @@ func (g *guard) expireReports(now time.Time) {
 // NotReady returns the reason why this server may not have current data, or "" if it is ready.
 func (n *Node) NotReady() string {
 	switch {
+	case n.Damaged() && n.LinkState() != LinkTransfer:
+		return "its data files are damaged: waiting for a confirmed master"
 	case n.Gated() && n.guard.monitored, n.IsMaster() && n.noLoss.enabled && !n.Leads():
 		return "waiting for a sentinel to confirm the master role"
 	case n.Gated() && n.guard.inShard:

@@ -81,7 +81,7 @@ func (n *Node) appendLinkInfo(b []byte, now time.Time) []byte {
 		}
 	}
 	return fmt.Appendf(b, "slave_priority:%d\r\nslave_read_only:%d\r\nreplica_announced:%d\r\n",
-		n.conf.Priority, bit.Of(n.conf.ReadOnly), bit.Of(n.conf.Announced))
+		n.priority(), bit.Of(n.conf.ReadOnly), bit.Of(n.conf.Announced))
 }
 
 func (n *Node) appendTransferInfo(b []byte, now time.Time) []byte {

@@ -116,6 +116,9 @@ func (n *Node) Replicaof(args [][]byte, byReplica bool, info string, now time.Ti
 		return "", errNoLossRole
 	}
 	if lower(args[0]) == "no" && lower(args[1]) == "one" {
+		if n.Damaged() {
+			return "", errDamaged
+		}
 		n.confirmRole()
 		if !n.IsMaster() {
 			n.promote(now)
@@ -284,6 +287,7 @@ func (n *Node) Attempted(a *Attempt, o Outcome, err error, now time.Time) {
 		o.Discard()
 		err = errors.New("the local replication history changed during the handshake")
 	}
+	n.noteStoredAfter(a, err)
 	n.link.lastError.record(err)
 	n.link.refused = errors.Is(err, errMasterLacksData)
 	// A broken snapshot transfer normally causes a backoff. In no-loss mode it does not, because the
@@ -383,6 +387,7 @@ func (n *Node) Loaded(f *FullSync, err error, now time.Time) {
 		n.retryLater(now)
 		return
 	}
+	n.guard.damaged = false
 	n.link.legacySync, n.noLoss.recovery = f.Offset < 0, recovery{}
 	switch {
 	case n.link.legacySync:

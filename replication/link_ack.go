@@ -27,13 +27,13 @@ func (n *Node) ackCommand() []byte {
 			args = append(args, "FACK", strconv.FormatInt(int64(n.ackable(at)), 10))
 		}
 	}
-	if n.fsyncs.report && n.noLoss.enabled {
-		args, n.fsyncs.report = append(args, "FSYNC", strconv.FormatInt(n.fsyncs.took.Microseconds(), 10)), false
+	if n.disk.report && n.noLoss.enabled {
+		args, n.disk.report = append(args, "FSYNC", strconv.FormatInt(n.disk.took.Microseconds(), 10)), false
 	}
 	if n.noLoss.zoneChanged && n.noLoss.enabled {
 		args = append(args, "ZONE", n.conf.Zone.String())
 	}
-	return resp.AppendCommandString(nil, n.opt.appendLeaving(n.appendSeen(args))...)
+	return resp.AppendCommandString(nil, n.opt.appendLeaving(n.appendSeen(n.appendRoom(args)))...)
 }
 
 // repeatInitialAck resends the ACK during the first second after a full sync. After a diskless sync the

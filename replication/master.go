@@ -245,12 +245,14 @@ func (n *Node) handleAck(r *Replica, args [][]byte, now time.Time) {
 		}
 		switch lower(args[i]) {
 		case "ack":
-			r.ackOffset = max(r.ackOffset, Offset(offset))
+			r.ackOffset, r.room = max(r.ackOffset, Offset(offset)), info.RoomOK
 			if r.hasAcked, r.leaving = true, false; r.cursor != nil {
 				r.cursor.acked = max(r.cursor.acked, r.ackOffset)
 			}
 		case "leaving":
 			r.leaving = offset == 1
+		case "room":
+			r.room = info.Room(min(max(offset, 0), int64(info.RoomNone)))
 		case "zone":
 			r.peer.zone = info.ZoneID(offset)
 		case "fack":

@@ -32,7 +32,7 @@ type Node struct {
 	guard    guard
 	resync   resync
 	restore  restore
-	fsyncs   ownFsyncs
+	disk     ownDisk
 
 	lastCron time.Time
 	control  controlCommands
@@ -118,6 +118,7 @@ func (n *Node) Tick(now time.Time) {
 	n.repeatInitialAck(now)
 	n.repeatAckDuringLarge()
 	n.announceConfirmed(now)
+	n.announceStored(now)
 	n.expireGate(now)
 	n.resyncIfDue(now)
 	if n.noLoss.enabled && n.link.state == LinkConnect {

@@ -107,6 +107,8 @@ func (n *Node) becomeActiveMaster(term uint64, id string, l masterState, now tim
 	switch {
 	case id != k.copyID:
 		return errCopyIDMismatch
+	case n.Damaged():
+		return errDamaged
 	case k.enabled && k.term == term:
 		return nil // duplicate command
 	case k.isSuperseded(term), term == k.highestTerm && !failpoint.Enabled(failpoint.ResumeTerm):

@@ -4,6 +4,8 @@ import (
 	"net"
 	"strconv"
 	"time"
+
+	"github.com/vedette-ha/vedette/internal/info"
 )
 
 // ReplicaState is a replica's sync phase, as seen by its master.
@@ -52,6 +54,7 @@ type Replica struct {
 	seenOffset Offset // offset received (REPLCONF ACK … SEEN)
 	aofOffset  Offset // offset fsynced to its AOF (REPLCONF ACK … FACK)
 	ackAt      time.Time
+	room       info.Room // of its disk (REPLCONF ACK … ROOM)
 	softSince  time.Time // when it exceeded the soft output limit; zero while below it
 	large      largeTransfer
 	flow       flow

@@ -4,6 +4,8 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"github.com/vedette-ha/vedette/internal/info"
 )
 
 // With appendfsync always, every reply waits for the slowest disk in the in-sync set. Replicas therefore
@@ -27,15 +29,17 @@ const (
 	removalOffer, removalPeriod = time.Second, 15 * time.Second
 )
 
-// ownFsyncs is this server's latest fsync with appendfsync always.
-type ownFsyncs struct {
+// ownDisk is what this server reports about its disk: its latest fsync with appendfsync always, and its room.
+type ownDisk struct {
+	room   info.Room
+	stored storedState
 	took   time.Duration
 	report bool // the next ACK carries took
 }
 
 // Fsynced records the duration of an fsync for which replies or ACKs waited.
 func (n *Node) Fsynced(took time.Duration) {
-	f := &n.fsyncs
+	f := &n.disk
 	f.took, f.report = took, f.report || max(took, f.took) >= minReportedFsync
 }
 
@@ -109,7 +113,7 @@ func (n *Node) fsyncBaseline(without string) time.Duration {
 		return time.Hour
 	}
 	slices.Sort(others)
-	return max(others[k.minFastReplicas()-1], n.fsyncs.took)
+	return max(others[k.minFastReplicas()-1], n.disk.took)
 }
 
 // minFastReplicas returns how many replicas must remain. Mere slowness never leaves the master alone, even

@@ -34,6 +34,7 @@ const (
 	GateClosed              // a restarted master whose role is not confirmed yet
 	LacksReplicas           // a master in no-loss mode that may have been replaced; see [Node.Obstacle]
 	Diverged                // a replica on which a replicated command failed
+	Damaged                 // a server that has started without the data in its damaged files
 )
 
 // String describes the reason for use in an error message.
@@ -44,6 +45,7 @@ func (s Staleness) String() string {
 		GateClosed:    "this master has restarted, and its dataset has not been compared with its replicas yet",
 		LacksReplicas: "this master has too few in-sync replicas to confirm its role (no-loss mode)",
 		Diverged:      "this replica has diverged from its master, and must synchronize fully first",
+		Damaged:       "this server's data files are damaged, and it must synchronize fully first",
 	}[s]
 }
 
@@ -55,6 +57,8 @@ func (n *Node) Stale(paths Path, now time.Time) Staleness {
 	const fromMaster = Reads | Writes | Slots | FullSyncs | Backups
 	closes := func(closed Path) bool { return paths&closed != 0 }
 	switch {
+	case n.Damaged() && paths != Local:
+		return Damaged
 	case !n.IsMaster():
 		if closes(FullSyncs|Backups|Acks|Promotion) && n.stream.skipped {
 			return Diverged

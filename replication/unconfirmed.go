@@ -84,6 +84,8 @@ func (n *Node) AckRequested(arg []byte, now time.Time) {
 		n.stream.keepFrom(Offset(confirmed))
 	} else if slots, ok := strings.CutPrefix(text, retainPrefix); ok && n.noLoss.enabled {
 		n.stream.retention.adopt(slots, n.stream.oldest())
+	} else if stored, ok := strings.CutPrefix(text, storedPrefix); ok {
+		n.noteStored(stored)
 	} else if resp.Is(arg, "LEASE") {
 		n.Promise(now)
 	}

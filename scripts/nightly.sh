@@ -38,3 +38,5 @@ build_release f198edf vedette-no-tunnels
 $MAKE --no-print-directory chaos FAULTS=2000 OLD=bin/vedette-old
 $MAKE --no-print-directory chaos FAULTS=2000 MODE=witness,cluster,supervised,shards
 $MAKE --no-print-directory chaos FAULTS=1600 MODE=proxy OLD=bin/vedette-no-tunnels
+$MAKE --no-print-directory chaos FAULTS=200 MODE=accidents,cache,standby
+$MAKE --no-print-directory chaos FAULTS=800 MODE=redis

@@ -2,6 +2,7 @@ package sentinel
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/vedette-ha/vedette/failover"
@@ -43,10 +44,14 @@ func (lp *loop) act(a failover.Action) {
 		lp.publishHello(a)
 	case failover.Send:
 		lp.send(a)
+	case failover.OrderRestart:
+		lp.orderRestart(a)
 	case failover.Report:
 		lp.reportToPeers(a)
 	case failover.AskMasterDown:
 		lp.askMasterDown(a)
+	case failover.AskSupport:
+		lp.askSupport(a)
 	case failover.Propose:
 		lp.propose(a.Command)
 	case failover.Renew:
@@ -131,6 +136,9 @@ func (lp *loop) reportToPeers(a failover.Report) {
 	cmd := []any{"SENTINEL", "RAFT", "REPORT", lp.s.id, a.Master, a.Addr.Host, a.Addr.Port, a.Epoch, down}
 	for id, n := range lp.sentinels {
 		if a.To == id || a.To == "" && !lp.peers[id].Foreign {
+			if a.CanPause { // an older sentinel rejects this form, and takes the next
+				n.command.Send(nil, append(slices.Clone(cmd), "CAN-PAUSE"))
+			}
 			n.command.Send(nil, cmd)
 		}
 	}

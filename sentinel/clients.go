@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/acl"
+	"github.com/vedette-ha/vedette/internal/fairshare"
 	"github.com/vedette-ha/vedette/internal/frontend"
 )
 
@@ -20,6 +21,7 @@ type clients struct {
 	mu              sync.Mutex // guards what follows; never held while calling out
 	next            int64
 	byID            map[int64]*session
+	hosts           fairshare.Hosts // of the sessions in byID
 	unauthenticated frontend.UnauthQueue[*session]
 	reserve         frontend.Reserve[*session]
 	total           int64 // sessions accepted since startup
@@ -37,7 +39,7 @@ func (cs *clients) add(c *session, at time.Duration) error {
 	defer cs.mu.Unlock()
 	cs.fillFreeSlots(at)
 	switch {
-	case cs.unauthenticated.MakeRoom(cs.regular, cs.max, at, cs.evict):
+	case cs.findSlot(c.host, at):
 		cs.total++
 		cs.unauthenticated.Add(c, &c.unauthEntry, at)
 	case !cs.enterReserve(c, at):
@@ -47,12 +49,21 @@ func (cs *clients) add(c *session, at time.Duration) error {
 	cs.next++
 	c.id = cs.next
 	cs.byID[c.id] = c
+	cs.hosts.Add(c.host)
 	return nil
 }
 
-// evict closes an unauthenticated session to free a maxclients slot. cs.mu must be held.
+// forget unregisters c, if it is still registered. cs.mu must be held.
+func (cs *clients) forget(c *session) {
+	if cs.byID[c.id] == c {
+		delete(cs.byID, c.id)
+		cs.hosts.Remove(c.host)
+	}
+}
+
+// evict closes a session to free a maxclients slot. cs.mu must be held.
 func (cs *clients) evict(c *session) {
-	delete(cs.byID, c.id)
+	cs.forget(c)
 	cs.unauthenticated.Remove(&c.unauthEntry)
 	c.drop(nil)
 }
@@ -78,7 +89,7 @@ func (cs *clients) reject() {
 func (cs *clients) remove(c *session) {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
-	delete(cs.byID, c.id)
+	cs.forget(c)
 	cs.reserve.Remove(c)
 	cs.unauthenticated.Remove(&c.unauthEntry)
 }

@@ -34,6 +34,7 @@ func sentinelCommands() []commandEntry {
 		{Name: "SENTINEL PRIMARY", Run: sentinelMaster},
 		{Name: "SENTINEL PROXIES", Run: sentinelProxies},
 		{Name: "SENTINEL PROXY", Run: sentinelProxy},
+		{Name: "SENTINEL QUARANTINE", Run: sentinelQuarantine},
 		{Name: "SENTINEL RAFT", Run: sentinelRaft},
 		{Name: "SENTINEL RAFT-STATUS", Run: sentinelRaftStatus},
 		{Name: "SENTINEL RELAY", Run: sentinelRelay},
@@ -116,6 +117,9 @@ PROXIES <master-name>
     Show the master's proxies that are connected to this Sentinel.
 PROXY <master-name> <json>
     Register a proxy and tell it whether to drain. Sent by proxies.
+QUARANTINE <master-name> (LIST | LIFT [<id>] | EXEMPT <job> <milliseconds> [<user>])
+    Show or lift the refusal of requests that have blocked a server, or let a job
+    run for longer than down-after-milliseconds. 0 ends its exemption.
 RAFT STATUS
     Show the state and members of the Sentinel cluster.
 RAFT REMOVE <id>
@@ -138,8 +142,9 @@ REPLICAS <master-name>
 RESET <pattern>
     Forget and rediscover the replicas and Sentinels of all masters that match
     the pattern.
-RESUME <master-name>
-    Resume automatic failover of the master.
+RESUME <master-name> [STANDBY-NOT-PROMOTED]
+    Resume automatic failover of the master. With STANDBY-NOT-PROMOTED, instead end the
+    wait of confirm-cold-start.
 SENTINELS <master-name>
     Show the state of the other Sentinels that monitor the master.
 SET <master-name> <option> <value> [<option> <value> ...]

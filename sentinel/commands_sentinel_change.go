@@ -287,7 +287,7 @@ func (c *session) set(ctx context.Context, name []byte, options [][]byte) error 
 		if err != nil {
 			return err
 		}
-		if err := c.commit(ctx, failover.Set{Name: string(name), Edits: shared, NoLoss: from}); err != nil {
+		if err := c.s.commitSet(ctx, failover.Set{Name: string(name), Edits: shared, NoLoss: from}, &settings); err != nil {
 			return err
 		}
 	}

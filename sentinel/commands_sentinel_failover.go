@@ -247,7 +247,13 @@ func sentinelAcknowledge(ctx context.Context, c *session, args [][]byte) error {
 	return c.ok(c.forEachMaster(ctx, args[2], func(name string) error { return c.commit(ctx, failover.Acknowledge{Name: name}) }))
 }
 
-// SENTINEL RESUME name
+// SENTINEL RESUME name [STANDBY-NOT-PROMOTED]
 func sentinelResume(ctx context.Context, c *session, args [][]byte) error {
+	if len(args) == 4 && resp.Is(args[3], "standby-not-promoted") {
+		return c.ok(c.confirmSite(ctx, args[2]))
+	}
+	if len(args) > 3 {
+		return resp.BadArity("sentinel|resume")
+	}
 	return c.ok(c.forEachMaster(ctx, args[2], func(name string) error { return c.commit(ctx, failover.Resume{Name: name}) }))
 }

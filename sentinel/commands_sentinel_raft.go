@@ -67,9 +67,10 @@ func sentinelRaft(ctx context.Context, c *session, args [][]byte) error {
 	return nil
 }
 
-// handleReport handles SENTINEL RAFT REPORT id master ip port epoch 0|1, as sent by reportToPeers.
+// handleReport handles SENTINEL RAFT REPORT id master ip port epoch 0|1 [CAN-PAUSE], as sent by reportToPeers.
 func (c *session) handleReport(ctx context.Context, args [][]byte) error {
-	if len(args) != 6 {
+	canPause := len(args) == 7 && resp.Is(args[6], "can-pause")
+	if len(args) != 6 && !canPause {
 		return resp.BadArity("sentinel|raft")
 	}
 	port, err := parse.Port(string(args[3]))
@@ -82,7 +83,7 @@ func (c *session) handleReport(ctx context.Context, args [][]byte) error {
 	}
 	c.s.enqueuePeerReport(ctx, failover.PeerReport{
 		At: time.Now(), From: string(args[0]), Master: string(args[1]),
-		Addr: failover.Addr{Host: string(args[2]), Port: port}, Epoch: epoch, Down: string(args[5]) == "1",
+		Addr: failover.Addr{Host: string(args[2]), Port: port}, Epoch: epoch, Down: string(args[5]) == "1", CanPause: canPause,
 	})
 	return c.ok(nil)
 }
@@ -139,6 +140,7 @@ func sentinelRaftStatus(_ context.Context, c *session, _ [][]byte) error {
 	f.text("commit-index", strconv.FormatUint(st.Commit, 10))
 	f.ms("last-contact", ageOf(st.LastContact))
 	f.num("foreign-sentinels", int64(st.Foreign))
+	f.text("votes-for-redis", "yes") // older versions lack the field
 	f.text("cluster-secret", st.Secret)
 	if state := st.Health(); state != quorum.HealthOK {
 		f.text("state", state)

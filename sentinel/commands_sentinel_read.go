@@ -157,24 +157,32 @@ func sentinelGetMasterAddr(ctx context.Context, c *session, args [][]byte) error
 	return nil
 }
 
-// SENTINEL IS-MASTER-DOWN-BY-ADDR ip port current-epoch runid. It reports the down state but never
-// grants a vote, because failover leaders are chosen through the Raft log.
+// SENTINEL IS-MASTER-DOWN-BY-ADDR ip port current-epoch runid. It reports the down state. A runid other
+// than * also requests a vote; see failover/votes.go.
 func sentinelIsMasterDown(ctx context.Context, c *session, args [][]byte) error {
 	port, ok := resp.ParseInt(args[3])
-	_, ok2 := resp.ParseInt(args[4])
+	epoch, ok2 := resp.ParseInt(args[4])
 	if !ok || !ok2 {
 		return resp.ErrNotInteger
 	}
+	addr, candidate := failover.Addr{Host: string(args[2]), Port: int(port)}, string(args[5])
 	down := false
-	if err := c.s.do(ctx, func(lp *loop) {
-		down = lp.m.MasterDown(failover.Addr{Host: string(args[2]), Port: int(port)})
-	}); err != nil {
+	err := c.s.do(ctx, func(lp *loop) { down = lp.m.MasterDown(addr) })
+	var vote failover.Vote
+	if err == nil && candidate != "*" && epoch > 0 {
+		vote, err = c.s.vote(ctx, failover.VoteRequest{Addr: addr, Epoch: uint64(epoch), Candidate: candidate})
+	}
+	if err != nil {
 		return err
+	}
+	noVote := "*"
+	if candidate == failover.RaftCandidate {
+		noVote = "?" // * comes from older versions, which never vote and so support every claim
 	}
 	c.w.Array(3)
 	c.w.Int(int64(bit.Of(down)))
-	c.w.BulkString("*")
-	c.w.Int(0)
+	c.w.BulkString(cmp.Or(vote.Candidate, noVote))
+	c.w.Int(int64(vote.Epoch))
 	return nil
 }
 

@@ -3,6 +3,7 @@ package sentinel
 import (
 	"context"
 	"errors"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -14,7 +15,8 @@ import (
 // subscription is the subscription to one data server's heartbeats. It is owned by the event loop.
 type subscription struct {
 	stop    context.CancelFunc
-	refused bool // the server does not send them to us, or its port was closed
+	refused bool                   // the server does not send them to us, or its port was closed
+	order   atomic.Pointer[string] // to send with the next acknowledgement; any goroutine may use it
 }
 
 // beatReport is a report of a subscription's listener.
@@ -63,8 +65,22 @@ func (lp *loop) subscribe(n *nodeLinks) {
 		Addr:    n.command.Address(),
 		Options: client.Options{Dial: s.dialNode, Reload: login},
 		Report:  func(r heartbeat.Report) { s.enqueueReport(ctx, beatReport{r, n, sub}) },
+		Order:   sub.takeOrder,
 	}
 	s.wg.Go(func() { listener.Run(ctx) })
+}
+
+func (lp *loop) orderRestart(a failover.OrderRestart) {
+	if n := lp.links[a.Node]; n != nil && n.heartbeats != nil {
+		n.heartbeats.order.Store(new(heartbeat.RestartOrder + a.Request))
+	}
+}
+
+func (s *subscription) takeOrder() string {
+	if order := s.order.Swap(nil); order != nil {
+		return *order
+	}
+	return ""
 }
 
 // handleBeat passes a heartbeat or a refusal to the state machine, which measures silence itself.

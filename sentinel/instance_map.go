@@ -7,6 +7,7 @@ import (
 
 	"github.com/vedette-ha/vedette/failover"
 	"github.com/vedette-ha/vedette/internal/cutover"
+	"github.com/vedette-ha/vedette/internal/proxymsg"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/internal/slot"
 	"github.com/vedette-ha/vedette/internal/text/bit"
@@ -96,10 +97,14 @@ func masterFields(v failover.MasterView) (f fields) {
 	if v.CutOff {
 		f.text("no-quorum", "yes")
 	}
+	if v.CatchingUp {
+		f.text(proxymsg.FieldCatchingUp, "yes")
+	}
 	if v.NoLoss != "" {
 		f.text("no-loss-state", v.NoLoss)
 		f.text("no-loss-copies", formatInSyncSet(v.Copies))
 	}
+	f.voting(v.Voting)
 	if v.NotInForce != "" {
 		f.text("not-in-force", v.NotInForce)
 	}
@@ -109,6 +114,21 @@ func masterFields(v failover.MasterView) (f fields) {
 	f.detection(&v.Detection)
 	f.trouble(v.InstanceView)
 	return f
+}
+
+// voting appends the state of no-loss mode over Redis servers, unless v is nil.
+func (f *fields) voting(v *topology.Voting) {
+	if v == nil {
+		return
+	}
+	reads := "local"
+	if v.MarksReads {
+		reads = "confirm"
+	}
+	f.text(proxymsg.FieldMembers, strings.Join(v.Addrs(), ","))
+	f.text(proxymsg.FieldVoters, strings.Join(v.Voters(), ","))
+	f.text(proxymsg.FieldReplID, v.ReplID)
+	f.text("no-loss-reads", reads)
 }
 
 // detection appends the state of fast-detection, unless it is off.

@@ -76,6 +76,7 @@ func (lp *loop) run(ctx context.Context) error {
 	tick := time.NewTimer(0)
 	defer tick.Stop()
 	lp.step(failover.Tick{At: time.Now()}) // the first tick starts monitoring the configured masters
+	lp.restoreVotes()
 	var polled time.Time
 	for {
 		lp.s.opts.Turn()
@@ -218,6 +219,7 @@ func (lp *loop) commit(c quorum.Commit) {
 		lp.step(failover.Local{At: now, Command: c.Command})
 	default:
 		lp.step(failover.Committed{At: now, Index: c.Index, Command: c.Command})
+		lp.drainAfterTakeover(c.Command)
 	}
 	lp.proxies.Group(c.Command.Master()).Notify()
 	_, routine := c.Command.Body.(failover.Progress)
@@ -269,10 +271,10 @@ func (lp *loop) pollQuorum(now time.Time) {
 				lp.step(failover.Forget{At: now, ID: p.ID})
 				continue
 			}
-			peer.Masters = []string{}
+			peer.Masters = lp.mastersOfOutsider(p.ID, peers)
 		}
 		if old, known := lp.peers[p.ID]; !known || old.Addr != peer.Addr || old.Foreign != peer.Foreign || old.Refusal != peer.Refusal ||
-			(old.Masters == nil) != (peer.Masters == nil) || old.AtOurAddr != peer.AtOurAddr {
+			(old.Masters == nil) != (peer.Masters == nil) || len(old.Masters) < len(peer.Masters) || old.AtOurAddr != peer.AtOurAddr {
 			lp.peers[p.ID] = peer
 			peer.At = now
 			lp.step(peer)
@@ -368,6 +370,7 @@ func (lp *loop) forgetUnseenPeers(c failover.Command) {
 	switch b := c.Body.(type) {
 	case failover.Reset:
 		name = b.Name
+		lp.s.quorum.ForgetAbsentRedisSentinels()
 	case failover.Remove:
 		name = b.Name
 	}

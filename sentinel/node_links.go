@@ -19,13 +19,14 @@ import (
 // nodeLinks holds the connections to one node and the state observed over them. It is owned by the
 // event loop.
 type nodeLinks struct {
-	command    *link.Link
-	pubsub     *link.Link    // nil for a sentinel
-	heartbeats *subscription // nil unless fast-detection applies
-	settings   *linkSettings
-	stop       context.CancelFunc
-	released   bool // the node was notified that it is no longer monitored
-	responsive bool // the last PING had a valid reply and the link has been up since
+	command     *link.Link
+	pubsub      *link.Link    // nil for a sentinel
+	heartbeats  *subscription // nil unless fast-detection applies
+	settings    *linkSettings
+	stop        context.CancelFunc
+	connections uint64 // Up reports of the command link so far
+	released    bool   // the node was notified that it is no longer monitored
+	responsive  bool   // the last PING had a valid reply and the link has been up since
 
 	proof     string // a peer's cluster-secret authentication state; see [quorum.PeerInfo]
 	certError string // last logged TLS certificate error

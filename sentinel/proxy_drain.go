@@ -65,6 +65,22 @@ func (s *Sentinel) withDrainedProxies(ctx context.Context, name string, catchUp 
 	return err
 }
 
+// drainAfterTakeover starts a drain if c has made this sentinel the leader of a planned failover. Its predecessor
+// may be gone, or unable to reach the master.
+func (lp *loop) drainAfterTakeover(c failover.Command) {
+	b, isTakeover := c.Body.(failover.Takeover)
+	if !isTakeover || b.To != lp.s.id || len(lp.proxies.Live(b.Name)) == 0 {
+		return
+	}
+	m := lp.m.Agreed().Master(b.Name)
+	if m == nil || m.Claim == nil || m.Claim.Claimant != lp.s.id || !m.Claim.Manual || m.Claim.Step == failover.StepSwitched {
+		return
+	}
+	lp.step(failover.Draining{At: time.Now(), Master: b.Name})
+	catchUp := max(m.Claim.Timeout, failover.SiteCatchUp)
+	lp.s.wg.Go(func() { (&proxyDrain{s: lp.s, name: b.Name}).run(lp.ctx, catchUp) })
+}
+
 // run performs the drain for a failover that has been claimed. A site switch may take catchUp to select its target.
 func (d *proxyDrain) run(ctx context.Context, catchUp time.Duration) {
 	release := func(lp *loop) { lp.step(failover.Drained{At: time.Now(), Master: d.name}) }
@@ -127,7 +143,9 @@ func (d *proxyDrain) begin(lp *loop, m *failover.Master) bool {
 	switch {
 	case g == nil || m.Claim == nil || m.Claim.Step == failover.StepSwitched || view.SDown || links == nil || !links.responsive:
 		return true
-	case g.Order.Active || m.Claim.Step == failover.StepClaimed:
+	case m.Claim.Claimant != d.s.id: // the new failover leader drains
+		return true
+	case g.Order.Active, m.Claim.Step == failover.StepClaimed && m.Voting == nil: // over Redis, the master is parked first
 		return false
 	}
 	lp.token++

@@ -42,6 +42,7 @@ func TestProxyRegistryIsBounded(t *testing.T) {
 			return !strings.Contains(text, "10.0.3.9")
 		}
 		for _, h := range []proxymsg.Heartbeat{{}, {ID: "x", Host: "\x1b"}, {ID: "x", Port: -1},
+			{ID: "x", Markers: "\x1b"}, {ID: "x", MarkerFault: strings.Repeat("x", proxymsg.MaxText+1)},
 			{ID: "x", LinkFault: proxymsg.LinkFault{Cause: "\x1b"}}, {ID: "x", Blocked: make([]int64, proxymsg.MaxBlocked+1)}} {
 			if _, err := send(h); err == nil {
 				t.Errorf("accepted %+v", h)

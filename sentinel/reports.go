@@ -96,6 +96,7 @@ func (lp *loop) linkUp(l *link.Link, now time.Time) {
 		lp.step(failover.PubSubUp{At: now, Node: node})
 		return
 	}
+	lp.links[node].connections++
 	lp.links[node].service.LinkUp(now)
 	lp.links[node].retryHeartbeats()
 	if ip := lp.localIPForOthers(l); ip != "" {
@@ -186,6 +187,8 @@ func (lp *loop) handleReply(ev link.Reply, now time.Time) {
 		lp.links[node].service.RecordCommandStats(now, last.Text())
 	case sendTag:
 		lp.step(failover.SendReply{At: now, Node: node, Seq: tag.seq, Err: firstError(tag.commands, ev.Values)})
+	case failover.AskSupport:
+		lp.handleSupportReply(tag, last)
 	case downTag:
 		if a := last.Array; len(a) == 3 {
 			lp.step(failover.PeerReport{

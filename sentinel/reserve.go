@@ -38,7 +38,7 @@ func (cs *clients) enterReserve(c *session, at time.Duration) bool {
 		}
 		cs.setStanding(victim, frontend.Refused, at)
 		cs.reserve.Remove(victim)
-		delete(cs.byID, victim.id)
+		cs.forget(victim)
 		_ = victim.conn.SetReadDeadline(time.Now()) // its goroutine sends the error
 	}
 	c.reserved = true

@@ -67,3 +67,30 @@ func TestUsersAtMaxClients(t *testing.T) {
 		}
 	})
 }
+
+// A host that has leaked all connections gives up its oldest ones to another host, and the peers keep theirs.
+func TestLeakingHostMakesRoom(t *testing.T) {
+	withEnv(t, func(w *testEnv) {
+		x := w.sentinels[0]
+		var leaked []*portClient
+		for range 40 {
+			leaked = append(leaked, w.dial(x))
+			leaked[len(leaked)-1].roundTrip("PING\r\n", "+PONG\r\n")
+			time.Sleep(time.Millisecond)
+		}
+		x.s.clients.mu.Lock()
+		x.s.clients.max = len(x.s.clients.byID)
+		x.s.clients.mu.Unlock()
+		for i := range 10 {
+			conn, err := w.net.Host("10.0.3.2").Dial(t.Context(), "tcp", x.host.IP()+":26379")
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer conn.Close()
+			(&portClient{w.t, conn}).roundTrip("PING\r\n", "+PONG\r\n")
+			leaked[i].expectClosed()
+		}
+		leaked[10].roundTrip("PING\r\n", "+PONG\r\n")
+		w.dial(x).roundTrip("PING\r\n", tooManyClients)
+	})
+}

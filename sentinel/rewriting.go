@@ -98,6 +98,7 @@ func (s *Sentinel) updateConfig(st State) error {
 // state returns everything that the sentinel writes into sentinel.conf.
 func (lp *loop) state() State {
 	a := lp.m.Agreed().Clone()
+	a.Epoch = max(a.Epoch, lp.m.VotedEpoch()) // a Redis Sentinel that is started from the file must not vote again
 	known := map[string][]KnownSentinel{}
 	for i := range a.Masters {
 		a.Masters[i] = *lp.m.Certain(&a.Masters[i])

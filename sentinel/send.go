@@ -25,23 +25,30 @@ type verifyQueue struct {
 type pendingSend struct {
 	failover.Send
 	queuedAt time.Time
+	// connection is the only one that may carry a fenced role change, or 0. The state machine has confirmed no other.
+	connection uint64
 }
 
 // send passes commands to a data node.
 func (lp *loop) send(a failover.Send) {
 	entry := lp.s.log.Info()
-	// CLUSTER LEAD, CLUSTER FOLLOW and SLAVEOF GUARD are sent routinely, so log them at debug level.
-	if a.Purpose == failover.PurposeShard || a.Purpose == failover.PurposeGuard {
+	// Some commands are sent routinely, so log them at debug level.
+	switch a.Purpose {
+	case failover.PurposeShard, failover.PurposeGuard, failover.PurposeQuarantine, failover.PurposeCheck:
 		entry = lp.s.log.Debug()
 	}
 	entry.Stringer("node", a.Node).Str("purpose", string(a.Purpose)).Msg("sending command to data server")
+	p := pendingSend{Send: a, queuedAt: time.Now()}
+	if m, n := lp.m.Agreed().Master(a.Node.Master), lp.links[a.Node]; m != nil && m.Voting != nil && n != nil {
+		p.connection = n.connections
+	}
 	switch {
 	case !a.Verify:
-		lp.sendNow(a)
+		lp.sendNow(p)
 	case len(lp.verifyQueue.next) == maxUnverified:
 		lp.failSend(a, failover.ErrNotLeader)
 	default:
-		lp.verifyQueue.next = append(lp.verifyQueue.next, pendingSend{a, time.Now()})
+		lp.verifyQueue.next = append(lp.verifyQueue.next, p)
 		lp.verifyAndSend()
 	}
 }
@@ -65,7 +72,7 @@ func (lp *loop) verifyAndSend() {
 					lp.failSend(o.Send, failover.ErrNotLeader)
 					continue
 				}
-				lp.sendNow(o.Send)
+				lp.sendNow(o)
 			}
 			lp.verifyQueue.inFlight = false
 			lp.verifyAndSend()
@@ -73,8 +80,9 @@ func (lp *loop) verifyAndSend() {
 	})
 }
 
-func (lp *loop) sendNow(a failover.Send) {
-	if n := lp.links[a.Node]; n != nil && a.Purpose == failover.PurposeRelease {
+func (lp *loop) sendNow(a pendingSend) {
+	n := lp.links[a.Node]
+	if n != nil && a.Purpose == failover.PurposeRelease {
 		n.released = true
 	}
 	cmds := make([][]any, len(a.Commands))
@@ -83,8 +91,8 @@ func (lp *loop) sendNow(a failover.Send) {
 			cmds[i] = append(cmds[i], w)
 		}
 	}
-	if !lp.sendTo(a.Node, sendTag{a.Seq, a.Commands}, cmds...) {
-		lp.failSend(a, failover.ErrLinkDown)
+	if n == nil || !n.command.SendOn(a.connection, sendTag{a.Seq, a.Commands}, cmds...) {
+		lp.failSend(a.Send, failover.ErrLinkDown)
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"net"
+	"net/netip"
 	"slices"
 	"strings"
 	"sync"
@@ -12,6 +13,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/acl"
+	"github.com/vedette-ha/vedette/internal/fairshare"
 	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/internal/frontend/tracking"
 	"github.com/vedette-ha/vedette/internal/resp"
@@ -24,6 +26,7 @@ type session struct {
 	s      *Sentinel
 	id     int64
 	conn   net.Conn
+	host   netip.Addr // of the client
 	out    *outbox
 	drop   context.CancelCauseFunc // ends the session from any goroutine, without waiting
 	parser resp.Parser
@@ -91,6 +94,7 @@ func (s *Sentinel) serveSession(ctx context.Context, conn net.Conn) (next net.Co
 	ctx, drop := context.WithCancelCause(ctx)
 	defer drop(nil)
 	c := &session{s: s, conn: conn, out: newOutbox(), drop: drop, opened: time.Now()}
+	c.host = fairshare.HostOf(address(conn.RemoteAddr()))
 	c.stats.active, c.stats.resp = c.opened, 2
 	c.resetUser()
 	if err := s.admit(c); err != nil {

@@ -4,6 +4,7 @@ import (
 	"net"
 	"time"
 
+	"github.com/vedette-ha/vedette/internal/fairshare"
 	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/internal/netpoll"
 	"github.com/vedette-ha/vedette/internal/tlsconfig"
@@ -43,7 +44,7 @@ func (s *Server) connect(nc net.Conn) {
 		nc.Close()
 		return
 	}
-	reserved, err := s.admitConn(frontend.IsLocal(nc))
+	reserved, err := s.admitConn(nc.RemoteAddr().String(), frontend.IsLocal(nc))
 	if err != nil {
 		s.signals.Connection(nc, err)
 		frontend.Refuse(nc, err)
@@ -61,11 +62,12 @@ func (s *Server) connect(nc net.Conn) {
 }
 
 // admitConn returns the error for a new connection that must be rejected. reserved means that it exceeds
-// maxclients, but fits into the reserve.
-func (s *Server) admitConn(local bool) (reserved bool, err error) {
+// maxclients or the share of its host, but fits into the reserve.
+func (s *Server) admitConn(addr string, local bool) (reserved bool, err error) {
 	s.fillFreeSlots()
 	s.evictHalfClosed()
-	switch full, denied := !s.canAcceptClient(), s.protected() && !local; {
+	denied := s.protected() && !local
+	switch full := !s.findSlot(fairshare.HostOf(addr), denied); {
 	case full && (denied || !s.makeRoomInReserve()):
 		err = frontend.ErrTooMany
 	case denied:
@@ -81,12 +83,14 @@ func (s *Server) admitConn(local bool) (reserved bool, err error) {
 // logInByCertificate.
 func (s *Server) start(c *session, conn netpoll.Conn, reserved bool, names tlsconfig.ClientNames, voucher *session) {
 	c.conn = conn
+	c.share.host = fairshare.HostOf(conn.RemoteAddr())
 	s.addSession(c)
 	c.logInByCertificate(names, voucher)
 	if reserved {
 		s.enterReserve(c)
 	} else {
 		s.stats.Connections++
+		c.countConnection()
 		s.trackUnauthenticated(c)
 	}
 	if e := s.log.Debug(); e.Enabled() {

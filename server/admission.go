@@ -11,6 +11,7 @@ import (
 	"github.com/vedette-ha/vedette/server/command"
 	"github.com/vedette-ha/vedette/server/internal/admission"
 	"github.com/vedette-ha/vedette/server/internal/disconnect"
+	"github.com/vedette-ha/vedette/server/internal/stuck"
 	"github.com/vedette-ha/vedette/server/script"
 )
 
@@ -21,10 +22,11 @@ import (
 func (s *Server) conditions(want admission.State) admission.State {
 	state := s.paused.Conditions() | s.noLoss.Conditions() |
 		admission.OutOfMemory.If(s.evictor.OutOfMemory()) |
+		admission.Damaged.If(s.repl.Damaged()) |
 		admission.GateExpired.If(s.gate.Expired()) |
 		admission.Busy.If(s.scripts.busy.on) |
 		admission.Restoring.If(s.restores.Running()) |
-		admission.Throttled.If(len(s.throttle.waiting) > 0 && s.throttle.admitted == nil || s.repl.Throttled())
+		admission.Throttled.If((len(s.throttle.waiting) > 0 && s.throttle.admitted == nil) || s.throttled())
 	if s.loads.Active() {
 		state |= admission.Loading.If(!s.loads.Serving()) | admission.AsyncLoading.If(s.loads.Serving())
 	}
@@ -34,7 +36,7 @@ func (s *Server) conditions(want admission.State) admission.State {
 			admission.MasterDown.If(!s.cfg.ReplicaServeStale && s.repl.LinkState() != replication.LinkConnected)
 	} else {
 		state |= admission.Importing.If(s.restores.Importing()) |
-			admission.DiskFailed.If(s.snap.WriteErr() != nil) |
+			s.diskConditions() |
 			admission.FewReplicas.If(s.cfg.MinReplicasToWrite > 0 && want.Has(admission.FewReplicas) && !s.repl.EnoughReplicas(s.loop.Now()))
 	}
 	// Commands skip the next block. The mask must name each condition in it.
@@ -65,6 +67,10 @@ func (s *Server) conditionError(c admission.Condition) error {
 	switch c {
 	case admission.DiskFailed:
 		return s.snap.WriteErr()
+	case admission.DiskFull:
+		return cmp.Or(s.snap.WriteErr(), error(errDiskFull))
+	case admission.NoRoom:
+		return errNoRoom
 	case admission.Busy:
 		return s.errBusy()
 	case admission.FullSync, admission.Unsynced:
@@ -83,9 +89,10 @@ func (s *Server) refusal(a admission.Activity) error {
 
 // Results of admit that are never sent to clients.
 var (
-	errPostponed   = errors.New("postponed until a pause ends")
-	errThrottled   = errors.New("postponed until a replica catches up")
-	errStaleWriter = errors.New("writer of a former master")
+	errPostponed       = errors.New("postponed until a pause ends")
+	errAwaitsSentinels = errors.New("postponed until the sentinels end a script or send the quarantine")
+	errThrottled       = errors.New("postponed until a replica catches up")
+	errStaleWriter     = errors.New("writer of a former master")
 )
 
 // admit returns nil if a command may run now. retried is set if it has been blocked.
@@ -94,17 +101,29 @@ func (c *session) admit(cmd *command.Command, args [][]byte, retried bool) error
 	if err := c.checkAccess(cmd, args); err != nil {
 		return err
 	}
+	if s.stuck.filter.Active() {
+		if err := c.checkQuarantine(cmd, args); err != nil {
+			return err
+		}
+	}
 	flags := c.effectiveFlags(cmd)
+	if flags&command.PubSub != 0 && c.exceedsPatterns(cmd, args) {
+		return errTooManyPatterns
+	}
 	obstacles := admission.ObstaclesOf(flags)
 	switch {
 	case s.cfg.MaxMemory == 0:
 	case s.scripts.busy.on, c.multi != nil && cmd.Has(command.NoMulti):
 		obstacles &^= 1 << admission.OutOfMemory // as in Redis; a script keeps the result from its start
+	case c.ctx.Given != nil, c.multi != nil:
+		if err := c.makeRoomFor(cmd, flags); err != nil {
+			return err
+		}
 	default:
 		s.evictor.MakeRoom()
 	}
 	state := s.conditions(obstacles) | c.conditions()
-	if state == 0 {
+	if state == 0 || (stuck.Call{Cmd: cmd, Args: args}).IsUpdate() { // the quarantine must be in place before a script is killed
 		return nil
 	}
 	request := c.describeCommand(cmd, args, retried)
@@ -154,6 +173,7 @@ func (c *session) describeCommand(cmd *command.Command, args [][]byte, retried b
 		Probe:  cmd.Name == "PING" && len(args) == 2 && c.isProbe(args[1]) && c.srv.refusal(admission.Probe) == nil,
 		Queued: c.multi != nil && !runsInMulti(cmd), Retried: retried,
 		FromMaster: c.class == classMaster, FromReplica: c.class == classReplica, FromSentinel: c.sentinel, Control: c.control,
+		Supervised: c.srv.gate.Supervised(),
 	}
 }
 
@@ -167,6 +187,8 @@ func (c *session) verdictError(v admission.Verdict, cmd *command.Command) error 
 		return errThrottled
 	case v.Outcome == admission.Wait:
 		return errPostponed
+	case v.Condition == admission.Busy && c.awaitsScript():
+		return errAwaitsSentinels
 	case stale.Has(v.Condition) && c.resumable != nil:
 		return errStaleWriter // the proxy holds the command until a master accepts it
 	case v.Condition == admission.Subscribed:

@@ -122,13 +122,19 @@ func (s *Server) appendOnlyChanged() error {
 	if !s.cfg.AppendOnly {
 		s.acks.AOFDisabled()
 	}
+	if s.repl.Damaged() && !s.aof.On() {
+		return nil // the full sync opens the AOF
+	}
 	return s.aof.Switch(s.running != nil && s.running.inExec)
 }
 
-// updateAOFMarker updates the marker that lets the next start detect a missing AOF. See package
-// missing.
+// updateAOFMarker updates the markers that let the next start detect a missing AOF or a stale RDB file. See
+// package missing.
 func (s *Server) updateAOFMarker(atShutdown bool) {
 	if !s.hasPartialData() { // during a load, keep the previous run's marker
 		s.missing.Appended(s.aof.Complete(), s.aof.Was(), atShutdown)
+		if s.gate.Supervised() {
+			s.missing.MarkCacheFile()
+		}
 	}
 }

@@ -98,6 +98,11 @@ func (c *session) endBlock() *blocked {
 // resume queues the session's output and schedules its buffered input for execution.
 func (c *session) resume() {
 	c.queueOutput()
+	c.scheduleInput()
+}
+
+// scheduleInput has the session's buffered input executed in this event-loop iteration or the next.
+func (c *session) scheduleInput() {
 	if len(c.in) > 0 && !c.resuming {
 		c.resuming = true
 		c.srv.resumed = append(c.srv.resumed, c)
@@ -261,8 +266,9 @@ func (c ackWaiter) Block(timeout time.Duration, ended, timedOut func()) {
 
 // postponed holds the sessions whose next command has not been admitted yet.
 type postponed struct {
-	byPause sessionSet
-	bySlot  sessionSet // the ownership of the command's slot is being transferred
+	byPause     sessionSet
+	bySentinels sessionSet // see awaitsScript and checkQuarantine
+	bySlot      sessionSet // the ownership of the command's slot is being transferred
 }
 
 // postpone leaves the current command in the input buffer until unblockAll is called for waiting.

@@ -8,7 +8,9 @@ import (
 	"github.com/vedette-ha/vedette/internal/netpoll"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/command"
+	"github.com/vedette-ha/vedette/server/config"
 	"github.com/vedette-ha/vedette/server/extensions"
+	"github.com/vedette-ha/vedette/server/internal/disconnect"
 )
 
 // busy is the state kept while a script runs longer than busy-reply-threshold.
@@ -59,23 +61,31 @@ func (h scriptHost) Poll() error {
 	}
 	run.polled = s.loop.Mono()
 	s.loop.Answer()
+	s.stuck.tracker.SetKillable(run.isKillable())
+	mustStop := s.stuck.terminator.MustAbort()
 	if !s.scripts.busy.on {
 		took := run.polled - run.began
 		threshold := time.Duration(s.cfg.BusyReplyThreshold) * time.Millisecond
-		if threshold <= 0 || took < threshold {
+		if (threshold <= 0 || took < threshold) && !mustStop {
 			return nil
 		}
 		s.beginBusy(took)
 	}
 	s.serveBusy()
+	if mustStop && !s.loop.Stopped && !run.isKillable() {
+		s.shutdown.Finish(config.ShutdownNoSave | config.ShutdownNow | config.ShutdownForce)
+	}
 	switch {
 	case s.loop.Stopped:
-		s.effects.drop() // do not propagate a partial script
+		s.effects.drop()       // do not propagate a partial script
+		if run.client.inExec { // EXEC would acknowledge its other writes, which are dropped too
+			run.client.scheduleClose(disconnect.Shutdown)
+		}
 		return errStopped
 	case run.killed:
 		s.log.Info().Msg("Lua script killed by user with SCRIPT KILL.")
 		return errKilled
-	case !run.wrote && s.checkShutdownSignal() != nil:
+	case !run.wrote && s.checkShutdownSignal() != nil, mustStop && run.isKillable():
 		s.log.Warn().Str("script", run.name).Msg("Killing the script: the server is shutting down")
 		return errShuttingDown
 	}
@@ -107,6 +117,7 @@ func (s *Server) beginBusy(took time.Duration) {
 	b.on, b.rbuf = true, s.rbuf
 	s.rbuf = make([]byte, readSize)
 	b.cmd, b.mono, b.wall = s.cmdMono, s.loop.TurnMono, s.loop.TurnWall
+	s.heartbeats.vitals.SetState(s.vitalState(), int64(s.repl.Stream().Offset()))
 	s.keyWaits.Suspend()
 	if s.master != nil && s.master != run.client && !s.master.isBlocked() {
 		s.master.block(&blocked{kind: blockedBusy})
@@ -122,6 +133,7 @@ func (s *Server) endBusy() {
 	b.on, s.rbuf, b.rbuf = false, b.rbuf, nil
 	s.cmdMono, s.loop.TurnMono, s.loop.TurnWall = b.cmd, b.mono, b.wall
 	s.keyWaits.Resume()
+	unblockAll(&s.postponed.bySentinels)
 	if m := s.master; m != nil && m.isBlocked() && m.blocked.kind == blockedBusy {
 		m.unblock()
 	}
@@ -129,7 +141,12 @@ func (s *Server) endBusy() {
 
 // serveBusy polls and serves other clients while a script is busy.
 func (s *Server) serveBusy() {
-	s.onIteration()
+	if !s.wantsRestart() {
+		s.onIteration()
+	}
+	if s.scriptIsOverdue() {
+		unblockAll(&s.postponed.bySentinels) // they now get BUSY
+	}
 	b, caller := &s.scripts.busy, s.scripts.run.client
 	s.loop.StartTurn()
 	running := s.running
@@ -166,6 +183,9 @@ func (s *Server) flushWhileBusy() {
 	s.release()
 }
 
+// isKillable reports whether aborting the script would leave no partial writes behind.
+func (r *scriptRun) isKillable() bool { return !r.wrote || r.isModule }
+
 // Kill implements extensions.Host.
 func (h scriptHost) Kill(function bool) error {
 	switch run := &h.scripts.run; {
@@ -173,7 +193,7 @@ func (h scriptHost) Kill(function bool) error {
 		return errNotBusy
 	case run.client.class == classMaster:
 		return errMasterScript
-	case run.wrote && !run.isModule:
+	case !run.isKillable():
 		return errUnkillable
 	case run.isFunction != function:
 		return h.errBusy()

@@ -165,9 +165,10 @@ func (c *session) LocalAddr() string {
 // sessionSize is the approximate size of a session in bytes, excluding buffers.
 const sessionSize = 1024
 
-// Approximate overhead in bytes per queued command and subscription, excluding keys and
+// Approximate overhead in bytes per queued argument, queued command and subscription, excluding keys and
 // names.
 const (
+	argumentSize     = 24
 	queuedSize       = 64
 	subscriptionSize = 128
 )
@@ -176,8 +177,15 @@ const (
 func (c *session) memory() int {
 	n := sessionSize + cap(c.in) + c.full.capacity + cap(c.out.Buf) + c.parser.Held() + c.multi.memory() + c.resumable.Memory()
 	if c.blocked != nil {
-		n += argumentBytes(c.blocked.args)
+		n += argumentBytes(c.blocked.args) + len(c.blocked.args)*subscriptionSize // most are keys that it waits for
 	}
+	if c.multi != nil {
+		n += c.multi.arguments * argumentSize
+	}
+	for _, prefix := range c.tracks.Prefixes {
+		n += len(prefix) + subscriptionSize
+	}
+	n += len(c.attrs.Name) + len(c.attrs.LibName) + len(c.attrs.LibVer)
 	return n + c.watches.Memory() + c.subs.Count()*subscriptionSize + c.subs.Bytes()
 }
 
@@ -215,17 +223,12 @@ func (c *session) account() {
 	if r := c.resumable; r != nil {
 		c.srv.proxies.Account(r, min(r.Memory(), now.Bytes))
 	}
-	c.srv.buffers.Update(c, &c.charge, now)
+	c.srv.buffers.Update(c, &c.share.charge, now)
+	c.srv.updatePressure()
 }
 
-// evictSessions enforces maxmemory-clients.
-func (s *Server) evictSessions() {
-	if s.cfg.MaxMemoryClients != 0 {
-		s.buffers.Evict(s.cfg, (*session).evict)
-	}
-}
-
-func (c *session) evict() {
+// Evict implements clients.Holder.
+func (c *session) Evict() {
 	if c != c.srv.scripts.run.client {
 		c.close(disconnect.Evicted)
 	}

@@ -26,6 +26,7 @@ func (c *session) close(reason disconnect.Reason) {
 	c.hold.Close()
 	s.unauthenticated.Remove(&c.unauthEntry)
 	s.halfClosed.Delete(c)
+	c.releaseShare()
 	if c.control {
 		s.sched.control.Delete(c)
 	}

@@ -49,10 +49,14 @@ func (s *Server) cmdConfigSet(ctx *command.Ctx) error {
 	}
 	by := config.SetContext{Loading: s.loads.Active() || s.restores.Running(), Local: sessionOf(ctx).isLocal()}
 	record := s.changeLog.WatchSettings(sessionOf(ctx), names)
+	persisted := s.cfg.Persists()
 	if err := s.cfg.Set(pairs, by); err != nil {
 		return err
 	}
 	record()
+	if persisted && !s.cfg.Persists() {
+		s.log.Warn().Msg("CONFIG SET has ended all persistence: with neither the AOF nor save points, a restart loses the data")
+	}
 	s.applyConfig()
 	if idle := s.cfg.Idle(names...); len(idle) > 0 {
 		s.log.Warn().Strs("directives", idle).Msg("CONFIG SET: accepted, but has no effect in Vedette")

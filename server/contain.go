@@ -31,7 +31,11 @@ func (c *session) contain(cmd *command.Command, run func(*command.Ctx) error) (e
 				c.cancelBlock()
 			}
 			c.out.Buf, c.srv.effects.depth = c.out.Buf[:min(mark, len(c.out.Buf))], depth
-			err = c.srv.reportPanic(cmd, cause, debug.Stack())
+			if cause == any(errReplyTooLarge) { // see limitReply
+				err = errReplyTooLarge
+			} else {
+				err = c.srv.reportPanic(cmd, cause, debug.Stack())
+			}
 		}
 	}()
 	return run(&c.ctx)

@@ -65,6 +65,7 @@ func (s *Server) everySecond() {
 	s.collector.TidyWhenQuiet(s.stats.Commands)
 	s.refreshSecrets()
 	s.enforceAuthTimeout()
+	s.tendClientLimits()
 	s.snap.UpdateWatch()
 	s.disk.Poll()
 	s.flushEffects()
@@ -74,11 +75,12 @@ func (s *Server) everySecond() {
 func (c *session) checkLimits() {
 	s := c.srv
 	limit := int64(s.cfg.Timeout) * 1000
-	inUse := c.class != classNormal || c.isTunnel() || c.monitor || c.isBlocked() || c.turn.queued || c.awaitsFullSync
+	inUse := c.class != classNormal || c.isTunnel() || c.monitor || c.isBlocked() || c.turn.queued || c.awaitsFullSync || c.waitsForRoom()
 	if limit > 0 && !inUse && s.loop.TurnWall-c.lastActive > limit {
 		c.close(disconnect.Idle)
 		return
 	}
 	c.checkOutputLimit()
+	c.reviewWait()
 	s.fitReplyBuffer(c)
 }

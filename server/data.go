@@ -156,11 +156,10 @@ func (s *Server) swapDB(a, b int) {
 }
 
 // TIME
+//
+// As in Redis 7.0, it advances during a script or transaction, which may wait for that. Expiry does not.
 func (s *Server) cmdTime(ctx *command.Ctx) error {
-	if s.execMicros == 0 { // time is frozen during a script or transaction
-		s.execMicros = s.loop.Wall(time.Now()).UnixMicro()
-	}
-	now := time.UnixMicro(s.execMicros)
+	now := s.loop.Wall(time.Now())
 	ctx.Out.Array(2)
 	ctx.Out.BulkString(strconv.FormatInt(now.Unix(), 10))
 	ctx.Out.BulkString(strconv.Itoa(now.Nanosecond() / 1000))

@@ -11,6 +11,7 @@ import (
 	"github.com/vedette-ha/vedette/server/command"
 	"github.com/vedette-ha/vedette/server/internal/beats"
 	"github.com/vedette-ha/vedette/server/internal/disconnect"
+	"github.com/vedette-ha/vedette/server/internal/slowlane"
 	"github.com/vedette-ha/vedette/server/keyspace"
 	"github.com/vedette-ha/vedette/server/node"
 	"github.com/vedette-ha/vedette/server/slow"
@@ -49,6 +50,9 @@ func (c *session) run(args [][]byte) {
 		c.awaitTurn()
 		return
 	}
+	if s.sched.slow.Active() && err == nil && c.awaitsSlowTurn(cmd, args) {
+		return
+	}
 	c.runOnce(cmd, args, err)
 	// For the master link, session.streamed serves the blocked clients instead.
 	if c.class != classMaster {
@@ -66,6 +70,9 @@ func (c *session) runOnce(cmd *command.Command, args [][]byte, err error) {
 		return
 	case err == errPostponed:
 		c.postpone(&s.postponed.byPause)
+		return
+	case err == errAwaitsSentinels:
+		c.postpone(&s.postponed.bySentinels)
 		return
 	case err == errStaleWriter:
 		c.dropStaleWriter()
@@ -88,18 +95,15 @@ func (c *session) runOnce(cmd *command.Command, args [][]byte, err error) {
 	case c.runsCode(cmd) && s.code.AwaitModules(&c.ctx, cmd, args):
 	default:
 		s.running = c
-		deferFlush, start := false, s.cmdMono
+		deferFlush, start, changes := false, s.cmdMono, s.beginWrite()
 		if c.resumable == nil {
 			s.call(c, cmd, args)
 		} else {
 			deferFlush = s.callResumable(c, cmd, args, mark)
 		}
 		s.running, c.ctx.Payload = nil, nil
-		if s.indexes.Behind() {
-			s.indexWrite(c)
-		} else if changesGraph(cmd) && !s.hasTimeToIndex() {
-			c.yield()
-		}
+		c.noteWrite(cmd, changes)
+		c.paceIndexing(cmd)
 		wrote := !deferFlush && s.flushEffects()
 		if wrote {
 			c.written.At = s.repl.Stream().Offset()
@@ -123,6 +127,15 @@ func (c *session) runOnce(cmd *command.Command, args [][]byte, err error) {
 		return // the reply comes later
 	}
 	c.afterReply(cmd, mark)
+}
+
+// paceIndexing keeps c from writing faster than the search indexes can follow.
+func (c *session) paceIndexing(cmd *command.Command) {
+	if s := c.srv; s.indexes.Behind() {
+		s.indexWrite(c)
+	} else if changesGraph(cmd) && !s.hasTimeToIndex() {
+		c.yield()
+	}
 }
 
 // afterReply applies CLIENT REPLY, drops replies to the master, and appends the push messages that the
@@ -258,8 +271,10 @@ func (s *Server) call(c *session, cmd *command.Command, args [][]byte) {
 	ctx.Now = s.callTime()
 	ctx.Scratch = s.scratch[:0]
 	ctx.Obey = c.replaysWrites()
+	tracked := false
 	if s.effects.depth == 0 {
 		s.heartbeats.vitals.SetCommand(&cmd.Full)
+		tracked = c.trackRequest(cmd, args)
 	}
 	if s.changes.table != nil {
 		s.beginCall(c, cmd)
@@ -280,6 +295,9 @@ func (s *Server) call(c *session, cmd *command.Command, args [][]byte) {
 		}
 	}
 	s.effects.leave()
+	if tracked {
+		s.stuck.tracker.End()
+	}
 	if s.tracker.Clients() > 0 && cmd.Has(command.ReadOnly) {
 		s.tracker.Read(c.client(), c.client().id, cmd, args)
 	}
@@ -309,7 +327,7 @@ func (s *Server) callTime() int64 {
 	}
 	now := s.nowMS()
 	s.space.SetNow(now)
-	s.execNow, s.execMicros = now, 0
+	s.execNow = now
 	return now
 }
 
@@ -318,8 +336,14 @@ func (s *Server) afterCall(c *session, cmd *command.Command, args [][]byte, star
 	end := s.loop.Mono()
 	took := end - start
 	s.cmdMono = end
+	if replyBytes > minWindow {
+		c.noteLargeReply(cmd, args, replyBytes)
+	}
 	if s.effects.depth == 0 { // EXEC's duration already includes its commands
 		s.stats.CommandTime += took
+		if took >= slowlane.Threshold || s.sched.slow.Active() {
+			c.noteDuration(cmd, args, took)
+		}
 		if took >= slow.BlameThreshold {
 			s.stats.Stalls.Spent(info.StallCommand, cmd.Full, took, cmd.Has(command.Admin))
 		}

@@ -13,6 +13,9 @@ import (
 
 // readFailed ends the session after a read has returned err.
 func (c *session) readFailed(err error) {
+	if errors.Is(err, io.EOF) && c.delaysEOF() {
+		return
+	}
 	if c.noteHangup(); !errors.Is(err, io.EOF) || !c.halfClose() {
 		c.close(disconnect.PeerHangup)
 	}

@@ -31,6 +31,8 @@ func (s *Server) initHeartbeats() {
 	// A heartbeat reveals less than INFO or PSYNC.
 	ping, inform, psync := allows("ping"), allows("info"), allows("psync")
 	h.publisher.Vitals, h.publisher.Permits = &h.vitals, func(u *acl.User) bool { return ping(u) && (inform(u) || psync(u)) }
+	replicaOf, slaveOf := allows("replicaof"), allows("slaveof")
+	h.publisher.MayOrder = func(u *acl.User) bool { return replicaOf(u) || slaveOf(u) }
 	h.screen.Publisher, h.screen.Users, h.screen.Throttle, h.screen.Accepted = &h.publisher, s.users, &s.authThrottle, s.accepted
 	h.screen.Wake = func() { s.loop.Poller.Wake() }
 	h.screen.Init()
@@ -43,15 +45,22 @@ func (s *Server) publishVitals(now time.Duration) {
 		oldest := s.held.All()[0]
 		waits = beats.Waits{Since: oldest.Since(), Disk: s.aof.Safe().Before(oldest.Await().Place), Replica: s.noLoss.AwaitsReplicas(oldest.Await())}
 	}
+	s.heartbeats.vitals.EndIteration(now, s.vitalState(), int64(s.repl.Stream().Offset()), waits)
+}
+
+func (s *Server) vitalState() beats.State {
 	state := beats.State{Replica: s.isReplica(), Loading: s.loads.Active(), WriteFault: s.writeFault(), Protected: s.protected(),
-		Silent: s.paused.Conditions().Has(admission.PauseSilent)}
-	s.heartbeats.vitals.EndIteration(now, state, int64(s.repl.Stream().Offset()), waits)
+		Silent: s.paused.Conditions().Has(admission.PauseSilent), StopGrace: s.stopGrace()}
+	if s.stuck.terminator.Restart != nil {
+		state.Restart = s.restartEffect()
+	}
+	return state
 }
 
 // writeFault returns why the server could not store a write, if it were the master.
 func (s *Server) writeFault() info.WriteFault {
 	switch err := s.aof.Err(); {
-	case s.cfg.AppendOnly && s.disk.Full():
+	case s.cfg.AppendOnly && s.disk.Full(), s.lacksRoom():
 		return info.WriteDiskFull
 	case s.snap.WriteErr() == nil:
 		return info.WriteOK

@@ -17,6 +17,7 @@ import (
 	"github.com/vedette-ha/vedette/server/internal/clients"
 	"github.com/vedette-ha/vedette/server/internal/report"
 	"github.com/vedette-ha/vedette/server/internal/stats"
+	"github.com/vedette-ha/vedette/server/missing"
 )
 
 // This file says which components contribute to each section of INFO, and in which order.
@@ -88,13 +89,17 @@ func (s *Server) infoPersistence(b []byte) []byte {
 	if s.missing.File != "" {
 		b = info.Append(b, "vedette_started_without", s.missing.File)
 	}
+	if s.gate.Supervised() && missing.IsCache(s.cfg) {
+		b = info.Append(b, "vedette_cache", 1)
+	}
+	b = s.disk.Damage.AppendInfo(b, s.repl.Damaged(), s.loop.TurnMono)
 	if s.cluster != nil && s.cluster.FileFails() {
 		b = info.Append(b, "nodes_conf_last_write_status", info.Status(false))
 	}
 	if faults := s.disk.Files.Faults(); faults != "" {
 		b = info.Append(b, "vedette_file_faults", faults)
 	}
-	b = s.noLoss.AppendDurabilityInfo(b)
+	b = s.appendRoomInfo(s.noLoss.AppendDurabilityInfo(b))
 	b = s.disk.AppendInfo(b, s.aof.Pending())
 	if s.cfg.AppendOnly {
 		b = s.aof.AppendSizes(b)
@@ -121,7 +126,7 @@ func (s *Server) appendLineageInfo(b []byte) []byte {
 	} else {
 		b = s.repl.AppendGuardInfo(b)
 	}
-	return s.gate.AppendInfo(b)
+	return s.gate.AppendInfo(s.stuck.filter.AppendInfo(b))
 }
 
 func (s *Server) infoServer(b []byte) []byte {
@@ -138,7 +143,7 @@ func (s *Server) infoClients(b []byte) []byte {
 	if s.cluster != nil {
 		totals.ClusterLinks = len(s.cluster.Links())
 	}
-	return s.sessions.AppendTopClient(s.paused.AppendInfo(s.sessions.AppendInfo(b, totals)))
+	return s.sessions.AppendTopClient(s.appendBudgetInfo(s.paused.AppendInfo(s.sessions.AppendInfo(b, totals))))
 }
 
 func (s *Server) infoStats(b []byte) []byte {

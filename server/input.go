@@ -118,6 +118,9 @@ func (c *session) growInput(n int) {
 // consume executes the complete commands in fresh, or in c.in if fresh is nil, and buffers the
 // remainder.
 func (c *session) consume(fresh []byte) {
+	if c.share.wait != notWaiting {
+		c.stopWaiting()
+	}
 	buf := fresh
 	if fresh == nil {
 		buf = c.in
@@ -177,6 +180,9 @@ func (c *session) execute(buf []byte) (used int) {
 			return used
 		}
 		args, n, err := c.parser.Next(buf[used:], c.limits())
+		if c.class == classMaster && err == nil {
+			err = resp.CheckStreamed(args, buf[used:used+n])
+		}
 		if err != nil {
 			c.protocolError(err)
 			return len(buf)
@@ -185,8 +191,14 @@ func (c *session) execute(buf []byte) (used int) {
 			c.ctx.Args = nil // do not pin the last command's memory while idle
 			return used
 		}
+		if (c.srv.buffers.pressured || c.pendingBytes() > minWindow) && c.delaysCommand(args, len(buf)-used) {
+			return used // the command is parsed again when the wait ends
+		}
 		if prefetched--; prefetched <= 0 && used+n < len(buf) {
 			prefetched = c.srv.prefetcher.Pipeline(c.ctx.Space, c.ctx.DB, buf[used:])
+		}
+		if c.class == classMaster && buf[used] == '*' {
+			c.srv.link.EndPadding()
 		}
 		if len(args) > 0 && n >= minLargeSize {
 			c.runLarge(args, buf[used:], n)
@@ -218,6 +230,10 @@ func (c *session) limits() *resp.Limits {
 }
 
 func (c *session) protocolError(err error) {
+	if c == c.srv.master { // a partial resync would send the same bytes again
+		c.srv.link.Halt("the stream is unreadable (" + err.Error() + ")")
+		return
+	}
 	var pe *resp.ProtocolError
 	if errors.As(err, &pe) {
 		if !c.wantsNoReply() {

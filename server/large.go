@@ -71,10 +71,19 @@ func (c *session) ReplyShared(value []byte) bool {
 	if c.resumable != nil {
 		c.sharedValue = value
 	}
+	c.appendShared(value)
+	return true
+}
+
+// appendShared appends a bulk string that references value, which is immutable and not empty.
+func (c *session) appendShared(value []byte) {
 	c.sealBuffer(resp.AppendBulkHeader(c.out.Buf, len(value)))
 	c.full.borrow(value)
 	c.out.Buf = append(c.srv.spareOut.Take(0), '\r', '\n')
-	return true
+	if c.srv.hasBudget() {
+		c.srv.buffers.Share(value)
+		c.account()
+	}
 }
 
 // freezeOutput starts a new output buffer. The current one is never reused, so it may be referenced.

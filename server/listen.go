@@ -76,7 +76,7 @@ func isLoopback(addr string) bool {
 // httpPort returns the HTTP endpoint for http-port. It is not listening yet.
 func (s *Server) httpPort() *web.Port {
 	e := &endpoints.Endpoints{Loop: &s.loop, Log: &s.log, Config: s.cfg, Table: s.table, Cluster: s.cluster,
-		Info: s.info, Refusal: s.refusal, Protected: s.protected}
+		Info: s.info, Refusal: s.refusal, Liveness: s.liveness, Protected: s.protected}
 	return &web.Port{Handler: e.Handler, Admit: e.Admit, Log: s.log, LoadBalancers: s.cfg.ProxyProtocolFrom,
 		Listen: func(ctx context.Context, port int) ([]net.Listener, error) {
 			listenCfg := startup.ListenConfig(s.cfg)

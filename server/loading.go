@@ -12,6 +12,7 @@ import (
 	"github.com/vedette-ha/vedette/replication"
 	"github.com/vedette-ha/vedette/server/command"
 	"github.com/vedette-ha/vedette/server/config"
+	"github.com/vedette-ha/vedette/server/internal/damage"
 	"github.com/vedette-ha/vedette/server/internal/loading"
 	"github.com/vedette-ha/vedette/server/internal/redact"
 	"github.com/vedette-ha/vedette/server/internal/snapshot"
@@ -83,15 +84,16 @@ func (s *Server) failAtStart(err error) {
 }
 
 // loadAtStart loads the AOF or RDB file, if any, and then calls ready. Commands allowed during loading
-// are served in the meantime. If loading fails, the server exits and leaves the files untouched.
+// are served in the meantime. If loading fails, the files stay untouched; see loadFailed.
 func (s *Server) loadAtStart(ready func()) {
+	s.disk.Damage.Kept = damage.FindKept(s.cfg)
 	if !s.cfg.AppendOnly {
-		s.loadSnapshotAtStart(func(string) { ready() })
+		s.loadSnapshotAtStart(func(string) { ready() }, ready)
 		return
 	}
 	switch parts, reopen, err := s.aof.Find(); {
 	case err != nil:
-		s.failAtStart(err)
+		s.loadFailed(err, damage.AOFDir(s.cfg), "", ready)
 	case reopen != nil:
 		s.loadAOF(parts, reopen, ready)
 	default:
@@ -106,7 +108,7 @@ func (s *Server) loadAtStart(ready func()) {
 				return
 			}
 			ready()
-		})
+		}, ready)
 	}
 }
 
@@ -116,10 +118,18 @@ func (s *Server) loadAOF(parts []loader.Part, reopen func(cut *aof.Error) error,
 		s.repl.FollowAfterLoad(s.cfg.ReplicaOf.Host, s.cfg.ReplicaOf.Port)
 	}
 	from := loader.Source{Path: filepath.Dir(parts[0].Path), AppendOnly: parts, KeepExpired: true}
+	first, location := parts[0].Path, from.Path
+	if location != damage.AOFDir(s.cfg) { // a single file from Redis 6
+		location = first
+	}
+	if err := s.checkBaseFile(first); err != nil {
+		s.loadFailed(err, location, first, ready)
+		return
+	}
 	p := s.newPlayer(from)
 	s.loads.Start(loading.Options{Source: from, Player: p}, func(l loading.Result, err error) {
 		if err != nil {
-			s.failAtStart(err)
+			s.loadFailed(err, location, first, ready)
 			return
 		}
 		s.logTruncation(l.Cut, parts)
@@ -136,27 +146,39 @@ func (s *Server) loadAOF(parts []loader.Part, reopen func(cut *aof.Error) error,
 	})
 }
 
-// logTruncation logs the same warnings as Redis for a truncated AOF.
+// logTruncation logs the same warnings as Redis for a truncated AOF, and records it for INFO.
 func (s *Server) logTruncation(cut *aof.Error, parts []loader.Part) {
 	if cut == nil {
 		return
 	}
 	name := parts[len(parts)-1].Name
+	s.disk.Damage.Truncated = name
 	s.log.Warn().Msgf("!!! Warning: short read while loading the AOF file %s!!!", name)
 	s.log.Warn().Msgf("!!! Truncating the AOF %s at offset %d !!! (%s)", name, cut.Offset, cut.Reason)
 	s.log.Warn().Msgf("AOF %s loaded anyway because aof-load-truncated is enabled", name)
 }
 
-// loadSnapshotAtStart loads the RDB file, if it exists, and then calls ready with its path, or "".
-func (s *Server) loadSnapshotAtStart(ready func(path string)) {
+// loadSnapshotAtStart loads the RDB file, if it exists, and then calls ready with its path, or "". It calls
+// damaged instead if the server continues without a damaged file.
+func (s *Server) loadSnapshotAtStart(ready func(path string), damaged func()) {
 	// A restarted master that awaits confirmation of its role (the startup gate) may turn out to be a
 	// replica, so it expires nothing until then.
 	o := loader.Source{Path: s.cfg.RDBPath(), KeepExpired: !s.cfg.ReplicaOf.IsZero() || s.gate.WillClose()}
 	if !o.KeepExpired {
 		o.CollectDels = int(min(s.cfg.ReplBacklogSize, maxLoadedBacklog))
 	}
+	isCache := false
+	if s.gate.WasSupervised() {
+		var err error
+		if isCache, err = s.missing.RejectCacheFile(s.gate.StoppedWith()); err != nil {
+			s.failAtStart(err)
+			return
+		}
+	}
 	if _, err := os.Stat(o.Path); errors.Is(err, fs.ErrNotExist) {
-		s.missing.NoFile()
+		if !isCache {
+			s.missing.NoFile()
+		}
 		ready("")
 		return
 	}
@@ -165,7 +187,7 @@ func (s *Server) loadSnapshotAtStart(ready func(path string)) {
 	}
 	s.loads.Start(loading.Options{Source: o, Player: s.newPlayer(o)}, func(l loading.Result, err error) {
 		if err != nil {
-			s.failAtStart(err)
+			s.loadFailed(err, o.Path, o.Path, damaged)
 			return
 		}
 		s.log.Info().Msgf("DB loaded from disk: %.3f seconds", l.Took.Seconds())

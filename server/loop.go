@@ -57,9 +57,10 @@ func (s *Server) runEventLoop(ctx context.Context) error {
 		s.sleeper.Turned(s.loop.TurnMono-end, now)
 		s.threads.adjust(s.cfg.IOThreads, &s.loop, &s.log, now, s.stats.Commands)
 		end = now
-		if ctx.Err() != nil {
+		if ctx.Err() != nil && !s.loop.Stopped { // a second shutdown could save the data of an aborted script
 			s.scripts.shutdownSignaled.Store(false)
 			s.shutdown.Signal(context.Cause(ctx))
+			s.stuck.terminator.SetStopping(s.shutdown.Pending())
 		}
 	}
 	return s.stopErr
@@ -71,6 +72,7 @@ func (s *Server) finishIteration() {
 	s.runInbox()      // first: later steps use the results of background work
 	s.resumeYielded() // executes commands, so it precedes the remaining steps
 	s.resumeWriters() // likewise
+	s.resumeForRoom() // likewise
 	s.heartbeats.vitals.SetCommand(nil)
 	s.loop.RunTimers()           // before output, so that timer output is sent in this iteration
 	s.loads.Step()               // before replication, which waits for the load to finish
@@ -90,6 +92,7 @@ func (s *Server) finishIteration() {
 	s.stepNoLoss()
 	s.flushBeforeFsync()
 	s.aof.Step()       // before output: writes reach the AOF before their replies are sent
+	s.disk.Room.Step() // after the AOF has taken the iteration's writes
 	s.closeScheduled() // before output: sessions about to close are sent nothing
 	s.flushOutputs()   // holds replies whose writes are not durable yet
 	s.release()        // after flushOutputs, so that replicas apply new writes in parallel
@@ -125,12 +128,14 @@ func (t *ioThreads) adjust(configured int, l *loop.Loop, log *zerolog.Logger, no
 // pollTimeout returns how long the poller may block. It is zero while work is pending.
 func (s *Server) pollTimeout() time.Duration {
 	if s.snap.Scanning() || s.loads.Busy() || len(s.resumed) > 0 || len(s.yielded) > 0 || len(s.accepted) > 0 ||
-		len(s.sched.queue) > 0 || s.mayResumeWriters() || s.evictor.Pending() || s.indexes.Busy() || s.hasSlicedWork() {
+		len(s.sched.queue) > 0 || s.mayResumeWriters() || s.nextForRoom() != nil || s.evictor.Pending() || s.indexes.Busy() || s.hasSlicedWork() {
 		return 0
 	}
 	idle := s.loop.IdleFor()
-	if left := s.repl.UntilAckTimeout(s.loop.Now()); left >= 0 && (idle < 0 || left < idle) {
-		return left
+	for _, left := range [...]time.Duration{s.repl.UntilAckTimeout(s.loop.Now()), s.untilSlowTurn()} {
+		if left >= 0 && (idle < 0 || left < idle) {
+			idle = left
+		}
 	}
 	return idle
 }
@@ -196,6 +201,7 @@ func (s *Server) serveSession(c *session, readable, writable bool) {
 		s.serveTunnel(c)
 	case c.readPaused && c.ahead == nil: // resuming re-arms the read event
 		c.closeIfReset()
+	case len(c.in) > 0 && c.delaysRead():
 	case c.isMigrationSource():
 		s.readMigration(c)
 	default:

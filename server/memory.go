@@ -42,8 +42,18 @@ func (s *Server) footprint() keyspace.Stats {
 
 // notCounted returns the part of usedMemory that is exempt from maxmemory: pending replica output, which
 // evicting keys would only increase, and the receipts and messages kept for proxies, which have their own limits.
+// So has the memory of clients, with fair-client-limits.
 func (s *Server) notCounted() int64 {
+	if s.hasBudget() {
+		return s.usedMemory() - s.memoryBesideBudget()
+	}
 	return s.buffers.Replicas() + max(s.repl.Stream().Memory()-s.repl.Stream().Size(), 0) + s.proxies.ReceiptMemory() + s.pubsub.history.Memory()
+}
+
+// memoryBesideBudget returns the part of usedMemory that counts toward maxmemory while clients have a budget.
+func (s *Server) memoryBesideBudget() int64 {
+	backlog := min(s.repl.Stream().Memory(), s.repl.Stream().Size())
+	return s.datasetSize() + s.buffers.Exempt() + backlog + s.code.Memory() + memory.Startup
 }
 
 // replicationMemory returns the bytes used by replica sessions and by the backlog. If there are
@@ -65,8 +75,11 @@ func (s *Server) sampleMemory() {
 
 // memoryOver returns the number of bytes in use above maxmemory.
 func (s *Server) memoryOver() int64 {
-	over := s.usedMemory() - s.notCounted() - int64(min(s.cfg.MaxMemory, math.MaxInt64))
-	return max(over, 0)
+	limit := int64(min(s.cfg.MaxMemory, math.MaxInt64))
+	if s.hasBudget() {
+		return max(s.memoryBesideBudget()+s.buffers.incoming-limit, 0)
+	}
+	return max(s.usedMemory()-s.notCounted()-limit, 0)
 }
 
 // valueLimit implements command.Options.ValueLimit: maxmemory, less what eviction cannot free.

@@ -7,17 +7,19 @@ import (
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/command"
 	"github.com/vedette-ha/vedette/server/internal/disconnect"
+	"github.com/vedette-ha/vedette/server/internal/stuck"
 )
 
 // transaction holds the commands queued since MULTI.
 type transaction struct {
-	cmds  []queued
-	bytes int           // total argument size, for CLIENT LIST
-	flags command.Flags // union of the commands' flags
-	lacks command.Flags // flags that at least one command does not have
-	keys  bool          // at least one command uses keys
-	code  bool          // at least one command runs a script, a function or a module
-	dirty bool          // a command was rejected, so EXEC fails with EXECABORT
+	cmds      []queued
+	bytes     int           // total argument size, for CLIENT LIST
+	arguments int           // their number
+	flags     command.Flags // union of the commands' flags
+	lacks     command.Flags // flags that at least one command does not have
+	keys      bool          // at least one command uses keys
+	code      bool          // at least one command runs a script, a function or a module
+	dirty     bool          // a command was rejected, so EXEC fails with EXECABORT
 
 	selects bool // a SELECT is queued
 	db      int  // database of the last queued SELECT
@@ -108,6 +110,7 @@ func (c *session) queue(cmd *command.Command, args [][]byte) {
 	} else {
 		c.multi.cmds = append(c.multi.cmds, queued{cmd, c.multi.arena.copy(args), nil})
 	}
+	c.multi.arguments += len(args)
 	for _, a := range args {
 		c.multi.bytes += len(a)
 	}
@@ -184,10 +187,15 @@ func (s *Server) execAll(c *session, tx *transaction) {
 	c.dropSuppressedReply(exec, mark)
 	c.inExec = true
 	for _, q := range tx.cmds {
+		err := c.checkACLInExec(q.cmd, q.args)
+		if err == nil {
+			err = c.checkReplyInExec(q.cmd)
+		}
 		mark = len(c.out.Buf)
-		if err := c.checkACLInExec(q.cmd, q.args); err != nil {
+		if err != nil {
 			s.replyError(c, err)
 		} else {
+			s.stuck.tracker.Step(stuck.Call{Cmd: q.cmd, Args: q.args}, s.cmdMono)
 			c.shareInput(q.input)
 			s.call(c, q.cmd, q.args)
 			c.shareInput(nil)

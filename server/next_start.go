@@ -55,7 +55,10 @@ type runningState struct {
 }
 
 func (c *startChecker) check(ctx context.Context, next *config.Config) error {
-	c.scanner.Watch(ctx, next, c.s.signals.RequestStartCheck)
+	c.scanner.Watch(ctx, next, func() {
+		c.s.loop.Post(c.s.replaceCorruptFile)
+		c.s.signals.RequestStartCheck()
+	})
 	return cmp.Or(c.compare(ctx, next), c.scanner.Err())
 }
 
@@ -72,10 +75,18 @@ func (c *startChecker) compare(ctx context.Context, next *config.Config) error {
 	})
 	select {
 	case now := <-state:
+		s.stuck.loadsAOF.Store(hasSameAOF(&now.cfg, next))
 		return cmp.Or(frontend.CheckNewPorts(ctx, next.Bind, portsOf(next), portsOf(&now.cfg)), now.checkDataset(next), c.checkLogin(ctx, &now.cfg, next))
 	case <-ctx.Done():
 		return nil
 	}
+}
+
+// hasSameAOF reports whether a start with next would load the AOF of a server that runs with now.
+func hasSameAOF(now, next *config.Config) bool {
+	written, writtenErr := os.Stat(filepath.Join(now.Dir, now.AppendDirname))
+	read, readErr := os.Stat(filepath.Join(next.Dir, next.AppendDirname))
+	return next.AppendOnly && next.AppendFilename == now.AppendFilename && cmp.Or(writtenErr, readErr) == nil && os.SameFile(written, read)
 }
 
 func portsOf(c *config.Config) []int {

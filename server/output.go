@@ -10,7 +10,7 @@ import (
 
 // queueOutput schedules the session's output to be flushed at the end of this event-loop iteration.
 func (c *session) queueOutput() {
-	if len(c.out.Buf) > eagerAccountingSize {
+	if len(c.out.Buf) > eagerAccountingSize || len(c.full.bufs) > 0 {
 		c.account()
 	}
 	if c.outQueued || (c.pendingBytes() == 0 && c.closeAfterReply == disconnect.None) {
@@ -22,6 +22,9 @@ func (c *session) queueOutput() {
 
 // flush writes as much output as the socket accepts, and registers for writability if some remains.
 func (c *session) flush() {
+	if c.share.wait == awaitsReader {
+		defer c.reviewWait()
+	}
 	if c.hold.Held() {
 		if c.write(c.hold.ReleasedEnd() - c.sent) {
 			c.setWantWrite(false)
@@ -109,7 +112,9 @@ func (c *session) dropFull() {
 	c.full.capacity -= cap(buf)
 	c.sent = 0
 	c.hold.Shift(len(buf))
-	if !c.full.giveBack(buf) {
+	if c.full.giveBack(buf) {
+		c.srv.buffers.Unshare(buf)
+	} else {
 		c.srv.recycle(buf)
 	}
 }
@@ -144,7 +149,12 @@ func (s *Server) recycle(buf []byte) {
 // string.
 func (c *session) Grow(buf []byte, n int) []byte {
 	if len(buf) >= outputChunkSize {
-		n = max(n, len(buf)) // grow geometrically to avoid one copy per string
+		room := c.replyRoom(n + len(buf))
+		if room < n {
+			c.limitReply(n)
+			room = len(buf) // this reply is not limited
+		}
+		n = max(n, min(len(buf), room)) // grow geometrically to avoid one copy per string
 	}
 	larger := rope.Append(c.srv.allocBuffer(len(buf)+n), buf)
 	if !c.wantWrite { // while wantWrite is set, an I/O thread may still be sending buf

@@ -28,6 +28,8 @@ func (h snapshotHost) Partial() bool       { return h.s.hasPartialData() }
 func (h snapshotHost) Saved()              { h.s.missing.Saved() }
 func (h snapshotHost) ApplyActions()       { h.s.replicator.Apply() }
 
+func (h snapshotHost) DropsSyncFile() bool { return h.s.missing.DropsSyncFile(h.s.gate.Supervised()) }
+
 // Aux returns the RDB aux fields that belong to the dataset: those of indexAux, the import
 // marker, and the table of proxy sessions.
 func (h snapshotHost) Aux() []persist.Aux {
@@ -43,4 +45,6 @@ func (h snapshotHost) Aux() []persist.Aux {
 }
 
 // hasPartialData reports whether the keyspace may be incomplete, and so must not be saved.
-func (s *Server) hasPartialData() bool { return s.loads.Active() || s.restores.Loading() }
+func (s *Server) hasPartialData() bool {
+	return s.loads.Active() || s.restores.Loading() || s.repl.Damaged()
+}

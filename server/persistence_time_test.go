@@ -24,15 +24,16 @@ import (
 
 // virtualServer is a server running in virtual time, with one client connection.
 type virtualServer struct {
-	t    *testing.T
-	s    *Server
-	host *memnet.Host // the host that clients dial from
-	conn net.Conn
-	br   *bufio.Reader
-	dir  string
-	log  *strings.Builder
-	stop context.CancelCauseFunc
-	done chan error
+	network *memnet.Network
+	t       *testing.T
+	s       *Server
+	host    *memnet.Host // the host that clients dial from
+	conn    net.Conn
+	br      *bufio.Reader
+	dir     string
+	log     *strings.Builder
+	stop    context.CancelCauseFunc
+	done    chan error
 }
 
 // startVirtual starts a server on an in-memory network, in virtual time.
@@ -46,7 +47,7 @@ func startVirtual(t *testing.T, change func(*config.Config)) *virtualServer {
 	cfg := config.New()
 	cfg.Dir, cfg.ProtectedMode, cfg.SavePoints, cfg.ReplDisklessSyncDelay = t.TempDir(), false, nil, 0
 	change(cfg)
-	v := &virtualServer{t: t, host: network.Host("10.0.0.2"), dir: cfg.Dir, log: &strings.Builder{}, done: make(chan error, 1)}
+	v := &virtualServer{t: t, network: network, host: network.Host("10.0.0.2"), dir: cfg.Dir, log: &strings.Builder{}, done: make(chan error, 1)}
 	s, err := New(Options{Config: cfg, Log: zerolog.New(zerolog.SyncWriter(v.log)), Listeners: []net.Listener{ln}, Virtual: true,
 		Dial: network.Host("10.0.0.1").Dial})
 	if err != nil {

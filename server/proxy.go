@@ -101,6 +101,9 @@ func (s *Server) cmdProxyAttach(ctx *command.Ctx) error {
 	// The client address from the proxy is not verified, so it may mark a session as remote but never
 	// as local.
 	c.proxiedRemote = c.proxiedRemote || err == nil && !client.Addr().IsLoopback()
+	if err == nil && c.authSatisfied() {
+		c.attributeTo(client.Addr().Unmap())
+	}
 	switch {
 	case s.protected() && c.proxiedRemote:
 		c.closeAfter(disconnect.NoAuth)

@@ -177,7 +177,7 @@ func pushMessage(c *session, note string, m *frontend.Message) {
 	}
 	o := c.BeginPush()
 	if o.Buf = append(o.Buf, note...); m != nil {
-		m.Write(o)
+		c.writeMessage(o, m)
 	}
 	c.EndPush(o)
 }

@@ -37,7 +37,7 @@ func (s *Server) initReplication() {
 		Frozen:   func() bool { return !s.allows(admission.Control) },
 		Wake:     func() { s.replicator.Wake() },
 		Go:       s.loop.Go,
-		Space:    func() (dataset, free int64) { return s.space.Used(), s.disk.Free() },
+		Space:    s.retentionSpace,
 		PID:      os.Getpid(),
 		Version:  replicaVersion,
 		Dial:     s.transport.DialReplication,

@@ -10,8 +10,8 @@ import (
 func (s *Server) replicationCommands() []command.Row {
 	slots := &compat.SlotCommands{Delete: s.deleteKeys, Replicated: func(ctx *command.Ctx) bool { return sessionOf(ctx).class == classMaster }}
 	return append(slots.Rows(), []command.Row{
-		{Name: "REPLICAOF", Run: s.notInCluster("ERR REPLICAOF not allowed in cluster mode.", s.cmdReplicaof)},
-		{Name: "SLAVEOF", Run: s.notInCluster("ERR REPLICAOF not allowed in cluster mode.", s.cmdReplicaof)},
+		{Name: "REPLICAOF", Run: s.orQuarantine(s.notInCluster("ERR REPLICAOF not allowed in cluster mode.", s.cmdReplicaof))},
+		{Name: "SLAVEOF", Run: s.orQuarantine(s.notInCluster("ERR REPLICAOF not allowed in cluster mode.", s.cmdReplicaof))},
 		{Name: "FAILOVER", Run: s.notInCluster("ERR FAILOVER not allowed in cluster mode. Use CLUSTER FAILOVER command instead.", s.cmdFailover)},
 		{Name: "ROLE", Run: s.replicator.Role},
 		{Name: "PSYNC", Run: s.cmdSync},

@@ -21,6 +21,8 @@ func (h linkHost) PostponeRewrite()       { h.s.snap.PostponeRewrite() }
 func (h linkHost) Changes() int           { return h.s.snap.Changes }
 func (h linkHost) ForLog(err error) error { return redact.Error(h.s.cfg, err) }
 
+func (h linkHost) DropsSyncFile() bool { return snapshotHost(h).DropsSyncFile() }
+
 func (h linkHost) Dial(ctx context.Context, network, addr string) (net.Conn, error) {
 	return h.s.transport.DialReplication(ctx, network, addr)
 }
@@ -87,6 +89,8 @@ func (c *session) streamed(p []byte, isCommand bool) {
 	switch {
 	case c.replica != nil && !isCommand:
 		s.repl.Heard(c.replica, s.loop.Now())
+	case c == s.master && p[0] != '*' && !isCommand && c.multi == nil:
+		s.link.Pad(p)
 	case c == s.master:
 		// A PING queued in a transaction carries the replies of a proxy session, which the AOF needs.
 		// It has not run yet, so ctx.Args still belongs to an earlier command.

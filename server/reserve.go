@@ -19,9 +19,14 @@ func (s *Server) fillFreeSlots() {
 		if !ok || s.regularSessions() >= s.cfg.MaxClients {
 			return
 		}
-		if standing, _ := s.reserve.Standing(c); standing == frontend.Unidentified {
+		standing, _ := s.reserve.Standing(c)
+		if standing != frontend.Control && s.exceedsShare(c.share.host) {
+			return
+		}
+		if standing == frontend.Unidentified {
 			s.stats.Connections++
 		}
+		c.countConnection()
 		s.reserve.Remove(c)
 		c.reserved = false
 		s.loop.Poller.Retain(c.conn, c.control)

@@ -7,8 +7,10 @@ import (
 	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/internal/netpoll"
 	"github.com/vedette-ha/vedette/internal/ordered"
+	"github.com/vedette-ha/vedette/server/command"
 	"github.com/vedette-ha/vedette/server/internal/disconnect"
 	"github.com/vedette-ha/vedette/server/internal/prefetch"
+	"github.com/vedette-ha/vedette/server/internal/slowlane"
 	"github.com/vedette-ha/vedette/server/keyspace"
 )
 
@@ -28,6 +30,7 @@ type scheduler struct {
 	// to make room for.
 	sliceEnd time.Duration
 	ahead    []byte // input read from a batch of clients; see readAhead
+	slow     slowlane.Lane[*command.Command, *session]
 }
 
 // turn is the work that a client in scheduler.queue waits to do.
@@ -77,6 +80,9 @@ func (s *Server) handleAll(evs []netpoll.Event) {
 	}
 	s.startSlice()
 	s.runClients()
+	if s.sched.slow.Active() {
+		s.runSlowLane()
+	}
 	if s.sliceOver() || len(evs) >= maxEvents {
 		s.pollControl()
 	}
@@ -178,7 +184,7 @@ func (s *Server) pollControl() {
 // pauseRead stops or resumes reading from c's connection.
 func (c *session) pauseRead(on bool) {
 	c.readPaused = on
-	c.conn.PauseRead(on)
+	c.conn.PauseRead(on || c.share.readPaused)
 }
 
 // readAhead reads from a batch of clients before executing any of their commands, and prefetches the

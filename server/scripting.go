@@ -34,20 +34,21 @@ type scripting struct {
 
 // scriptRun describes the running script, function or module command.
 type scriptRun struct {
-	client     *session         // calling client; nil if no script is running
-	cmd        *command.Command // invoking command, such as EVAL
-	args       [][]byte         // arguments of cmd
-	name       string           // function name or script SHA-1
-	isFunction bool
-	isModule   bool // the client called a module command
-	flags      script.Flags
-	readOnly   bool          // writes are forbidden
-	wrote      bool          // the script has written, which cannot be rolled back
-	restore    func()        // restores the outer script's state; nil unless nested
-	slot       int           // hash slot of the script's keys; -1 if none yet
-	killed     bool          // set by SCRIPT KILL
-	began      time.Duration // start time, as server uptime
-	polled     time.Duration // time of the last Poll, as server uptime
+	client      *session         // calling client; nil if no script is running
+	cmd         *command.Command // invoking command, such as EVAL
+	args        [][]byte         // arguments of cmd
+	name        string           // function name or script SHA-1
+	isFunction  bool
+	isModule    bool // the client called a module command
+	flags       script.Flags
+	readOnly    bool          // writes are forbidden
+	wrote       bool          // the script has written, which cannot be rolled back
+	wroteBefore bool          // it had written before the current command; see admitScriptArguments
+	restore     func()        // restores the outer script's state; nil unless nested
+	slot        int           // hash slot of the script's keys; -1 if none yet
+	killed      bool          // set by SCRIPT KILL
+	began       time.Duration // start time, as server uptime
+	polled      time.Duration // time of the last Poll, as server uptime
 }
 
 // Begin implements extensions.Host.
@@ -205,6 +206,9 @@ func (s *Server) checkScriptState(cmd *command.Command, args [][]byte) error {
 		return errScriptReadOnly
 	}
 	if err := s.admitInScript(cmd); err != nil {
+		return err
+	}
+	if err := s.admitScriptArguments(cmd, args); err != nil {
 		return err
 	}
 	if s.cluster != nil {

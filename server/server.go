@@ -30,6 +30,7 @@ import (
 	"github.com/vedette-ha/vedette/server/internal/compat"
 	"github.com/vedette-ha/vedette/server/internal/datadir"
 	"github.com/vedette-ha/vedette/server/internal/disconnect"
+	"github.com/vedette-ha/vedette/server/internal/diskroom"
 	"github.com/vedette-ha/vedette/server/internal/eviction"
 	"github.com/vedette-ha/vedette/server/internal/expiry"
 	"github.com/vedette-ha/vedette/server/internal/gate"
@@ -102,6 +103,15 @@ type Options struct {
 	// sentinels monitor it. It may have lost its disk, and its sentinels need time to connect and block
 	// writes until its role is confirmed.
 	StartupGrace time.Duration
+	// Exit, if set, ends the process. It is called on another goroutine if a command that cannot be aborted delays
+	// a shutdown for too long. Without it, Run returns only after that command.
+	Exit func(reason string)
+	// Restart, if set, replaces the process with a new one, and returns only if it fails. It is called on another
+	// goroutine if the sentinels order that, because a request blocks the event loop.
+	Restart func() error
+	// Restarted is set in the process that Restart has started. Requests then wait until the sentinels have said
+	// which ones to refuse.
+	Restarted bool
 }
 
 // Server is a data server. All fields are owned by the event loop, except channels and atomics.
@@ -123,6 +133,7 @@ type Server struct {
 	sleeper    pace.Rest
 	threads    ioThreads
 	heartbeats heartbeats
+	stuck      stuckRequests
 
 	disk *datadir.Watch
 
@@ -130,7 +141,6 @@ type Server struct {
 	cmdMono       time.Duration // start of the next command, as server uptime
 	lastIteration time.Duration // duration of the last event-loop iteration
 	execNow       int64         // time seen by the current command, Unix ms
-	execMicros    int64         // like execNow, in µs; 0 until TIME needs it
 
 	// Shutdown.
 	stopErr  error
@@ -168,7 +178,7 @@ type Server struct {
 	keyWaits          *blocking.Keys
 	acks              *blocking.Acks
 	watches           *watch.Table
-	buffers           clients.Memory[*session]
+	buffers           clientBuffers
 	httpWarnedAt      time.Duration // last warning about an HTTP request, as server uptime
 
 	// Commands.
@@ -273,6 +283,7 @@ func New(o Options) (*Server, error) {
 	}
 	s.initUsers(prepared.Users)
 	s.initHeartbeats()
+	s.initStuckRequests(&o)
 	s.cfg.WatchPasswords(&s.passwords)
 	s.transport.Use(prepared.Identity)
 	s.debug.replyPeakPeriod = replies.PeakPeriod
@@ -309,6 +320,7 @@ func (s *Server) initComponents(o *Options) {
 	s.expiry = expiry.New(deletionHost{s}, s.cfg, &s.loop, s.space, &s.stats)
 	s.evictor = eviction.New(deletionHost{s}, s.cfg, &s.loop, s.space, s.indexes, &s.stats)
 	s.code, s.scripts.customValues.Host = extensions.New(scriptHost{s}, s.cfg, &s.log, &s.loop), scriptHost{s}
+	s.code.Adopt, s.code.AdmitLibrary = s.adoptScript, s.admitLibrary
 	s.initReplication()
 	s.pubsub = newMessaging(s)
 	s.node = node.New(nodeHost{s}, s.cfg, &s.log, &s.loop, s.space, s.repl)
@@ -326,6 +338,7 @@ func (s *Server) initComponents(o *Options) {
 		clusterNode = s.node
 	}
 	s.disk = datadir.New(s.cfg, &s.log, &s.loop, s.aof.Ops, o.Virtual)
+	s.disk.Room = diskroom.New(roomHost{s}, s.cfg, &s.log, &s.loop, s.repl, s.aof)
 	files := s.disk.Files
 	s.node.Watch(files)
 	s.missing.Watch(files)
@@ -358,8 +371,10 @@ func (s *Server) Run(ctx context.Context) error {
 	})
 	defer stop()
 	s.loop.Go(func() { s.heartbeats.screen.Run(s.loop.Context()) })
+	s.loop.Go(func() { s.stuck.terminator.Run(s.loop.Context(), ctx) })
 	frontend.RegisterStartCheck(ctx, (&startChecker{s: s}).check)
 	s.startCron()
+	s.disk.MeasureNow()
 	s.gate.ReadMarker()
 	s.loadAtStart(func() {
 		s.serve()
@@ -396,6 +411,7 @@ func (s *Server) cleanup() {
 	s.loop.Wait()
 	s.heartbeats.publisher.Wait()
 	s.aof.Close()
+	s.disk.Room.Close()
 	if s.cluster != nil {
 		s.cluster.Close()
 	}

@@ -14,7 +14,6 @@ import (
 	"github.com/vedette-ha/vedette/replication"
 	"github.com/vedette-ha/vedette/server/appendonly"
 	"github.com/vedette-ha/vedette/server/command"
-	"github.com/vedette-ha/vedette/server/internal/clients"
 	"github.com/vedette-ha/vedette/server/internal/compat"
 	"github.com/vedette-ha/vedette/server/internal/disconnect"
 	"github.com/vedette-ha/vedette/server/internal/held"
@@ -126,10 +125,10 @@ type session struct {
 	netIn, netOut       uint64
 	calls               uint64
 	tcp                 symptoms.Conn
-	readAt              time.Duration  // time of the last read, as server uptime
-	arrivedAt           time.Duration  // estimated arrival of the input that is being executed, likewise
-	softSince           int64          // when the soft output limit was exceeded, Unix ms; 0 if below
-	charge              clients.Charge // in Server.buffers
+	readAt              time.Duration // time of the last read, as server uptime
+	arrivedAt           time.Duration // estimated arrival of the input that is being executed, likewise
+	softSince           int64         // when the soft output limit was exceeded, Unix ms; 0 if below
+	share               sessionShare
 }
 
 // Addr returns the peer address as shown by CLIENT LIST.

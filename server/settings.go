@@ -44,10 +44,11 @@ func (s *Server) keyspaceOptions() keyspace.Options {
 func (s *Server) applyConfig() {
 	c := s.cfg
 	s.limits = newProtocolLimits(c)
+	s.configureBudget()
 	s.opt = commandOptions(c)
 	s.opt.SkipChecksums, s.opt.ListLarge = s.debug.skipChecksums, s.debug.listLarge
 	if c.MaxMemory > 0 {
-		s.opt.ValueLimit = s.valueLimit
+		s.opt.ValueLimit, s.opt.AdmitGrowth = s.valueLimit, s.admitGrowth
 	}
 	s.space.SetAccess(keyspace.Access{Frequency: c.MaxMemoryPolicy.LFU(),
 		LogFactor: c.LFULogFactor, DecayMinutes: c.LFUDecayTime})

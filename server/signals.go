@@ -39,7 +39,7 @@ func (c *session) request() signals.Request {
 
 // noteRejection records a command that was not allowed to run. cmd is nil if it is unknown.
 func (c *session) noteRejection(cmd *command.Command, args [][]byte, err error) {
-	if c.class == classMaster { // the replica reports that it has diverged
+	if c.class == classMaster || isWriteTooLarge(err) { // a replica reports that it has diverged
 		return
 	}
 	req := c.request()
@@ -84,7 +84,8 @@ func (c *session) noteFailure(err *resp.Error) {
 	if s := c.srv; c == s.scripts.caller && s.running != nil {
 		c = s.running
 	}
-	if req := c.request(); c.class != classMaster {
+	if c.class != classMaster && !isWriteTooLarge(err) {
+		req := c.request()
 		req.Executed = true
 		c.srv.signals.Command(req, err)
 	}
@@ -106,6 +107,9 @@ func (c *session) noteClose(reason disconnect.Reason) {
 		name, text = info.SignalQueryBuffer, "client-query-buffer-limit"
 	case disconnect.Evicted:
 		name, text = info.SignalEvicted, "maxmemory-clients"
+		if c.srv.cfg.MaxMemoryClients == 0 {
+			text = info.ClientMemoryLimit
+		}
 	case disconnect.Idle:
 		if int64(c.srv.cfg.Timeout)*1000 >= clients.IdleAfterMs {
 			return
@@ -119,6 +123,9 @@ func (c *session) noteClose(reason disconnect.Reason) {
 		return
 	}
 	e := c.example()
+	if reason == disconnect.Evicted || reason == disconnect.QueryLimit {
+		e.Command = c.holdingCommand()
+	}
 	if e.Text = text; e.User == "" {
 		class = info.SignalProbe
 	}

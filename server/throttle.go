@@ -1,14 +1,13 @@
 package server
 
 import (
-	"io"
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/info"
 )
 
-// throttle holds the writers that wait for a lagging replica (repl-flow-control). Package replication decides
-// when they wait. They continue in the order in which they arrived.
+// throttle holds the writers that wait for a lagging replica (repl-flow-control), or for disk space. See
+// Server.throttled. They continue in the order in which they arrived.
 type throttle struct {
 	waiting  []*session
 	admitted *session      // the writer whose turn it is
@@ -23,12 +22,11 @@ func (c *session) awaitTurn() {
 	}
 	s.stats.ThrottledWrites++
 	t.waiting = append(t.waiting, c)
-	c.pauseRead(true) // further input stays in the socket, which slows down a pipelining client too
-	c.block(&blocked{kind: blockedPaused})
+	c.holdInput()
 }
 
 // mayResumeWriters reports whether resumeWriters has work to do.
-func (s *Server) mayResumeWriters() bool { return len(s.throttle.waiting) > 0 && !s.repl.Throttled() }
+func (s *Server) mayResumeWriters() bool { return len(s.throttle.waiting) > 0 && !s.throttled() }
 
 // resumeWriters executes the postponed writes for as long as the replicas allow.
 func (s *Server) resumeWriters() {
@@ -41,15 +39,9 @@ func (s *Server) resumeWriters() {
 	for s.mayResumeWriters() {
 		c := t.waiting[0]
 		t.waiting[0], t.waiting = nil, t.waiting[1:]
-		if c.closed {
+		if !c.releaseInput() {
 			continue
 		}
-		if s.loop.Poller.HungUp(c.conn) {
-			c.readFailed(io.EOF) // the client has given up, and may have sent newer writes elsewhere
-			continue
-		}
-		c.endBlock()
-		c.pauseRead(false)
 		t.admitted = c
 		c.consume(nil)
 		t.admitted = nil

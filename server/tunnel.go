@@ -83,7 +83,7 @@ func (s *Server) serveTunnel(c *session) {
 
 // connectStream is like connect, for a stream of the tunnel t.
 func (s *Server) connectStream(t *session, stream *netpoll.Stream) {
-	reserved, err := s.admitConn(isLoopback(stream.RemoteAddr()))
+	reserved, err := s.admitConn(stream.RemoteAddr(), isLoopback(stream.RemoteAddr()))
 	if err != nil {
 		s.signals.ConnectionFrom(stream.RemoteAddr(), "", err)
 		_, _ = stream.Write([]byte("-" + err.Error() + "\r\n")) // the proxy sees the close in any case

@@ -2,16 +2,19 @@ package server_test
 
 import (
 	"encoding/binary"
+	"fmt"
 	"io"
 	"net"
 	"net/netip"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/hashicorp/yamux"
 
 	"github.com/vedette-ha/vedette/internal/client"
 	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/internal/testsupport/hang"
 	"github.com/vedette-ha/vedette/internal/testsupport/memnet"
 	"github.com/vedette-ha/vedette/internal/testsupport/redistest"
 	"github.com/vedette-ha/vedette/server/config"
@@ -220,4 +223,45 @@ func TestOnlyAPrivilegedTunnelVouches(t *testing.T) {
 	wantText(t, whoAmI("urn:shop"), "NOAUTH") // a common name
 	n.Want("ACL SETUSER proxy off", "OK")
 	wantText(t, whoAmI(names), "NOAUTH")
+}
+
+// The share of maxclients is that of the client's host, not of its proxy's.
+func TestStreamsCountTowardTheirOwnHost(t *testing.T) {
+	n := servertest.Start(t, func(c *config.Config) { c.ProtectedMode, c.FairClientLimits, c.MaxClients = false, true, 30 })
+	tt := openTunnel(t, n.NewClient())
+	for range 26 {
+		tt.client("10.0.0.7:1000").Want("SET k v", "OK")
+	}
+	tt.client("10.0.0.7:1000").Want("SET k v", "ERR max number of clients reached")
+	for range 5 {
+		tt.client("10.0.0.8:1000").Want("SET k v", "OK")
+	}
+}
+
+// Backpressure on real sockets, with I/O threads and in tunnels: a client may send a pipeline that exceeds all socket
+// buffers before it reads.
+func TestBackpressureOnSockets(t *testing.T) {
+	const rounds = 150
+	value := strings.Repeat("v", 400<<10)
+	bulk := fmt.Sprintf("$%d\r\n%s\r\n", len(value), value)
+	for _, threads := range []int{1, 3} {
+		n := servertest.Start(t, func(c *config.Config) {
+			c.ProtectedMode, c.IOThreads, c.FairClientLimits, c.MaxMemory = false, threads, true, 40<<20
+		})
+		n.Do("SET value", value)
+		for _, c := range []*servertest.Server{n.NewClient(), openTunnel(t, n.NewClient()).client("10.0.0.7:1000")} {
+			conn := c.Conn.NetConn()
+			noError(t, conn.SetDeadline(time.Now().Add(hang.Timeout)))
+			_, err := io.WriteString(conn, strings.Repeat("GET value\r\n*2\r\n$6\r\nEXISTS\r\n$81920\r\n"+value[:80<<10]+"\r\n", rounds))
+			noError(t, err)
+			n.Want("SET k v", "OK")
+			got := make([]byte, len(bulk+":0\r\n"))
+			for i := range rounds {
+				if _, err := io.ReadFull(conn, got); err != nil || string(got) != bulk+":0\r\n" {
+					t.Fatalf("%d threads, reply %d: %.20q, %v", threads, i, got, err)
+				}
+			}
+		}
+		wantText(t, n.Do("INFO"), "name=client-memory")
+	}
 }

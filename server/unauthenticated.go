@@ -49,12 +49,15 @@ func (c *session) exceedsUnauthLimit(n int) bool {
 // canAcceptClient reports whether maxclients allows another client. It may close unauthenticated
 // sessions to free a slot.
 func (s *Server) canAcceptClient() bool {
-	return s.unauthenticated.MakeRoom(s.regularSessions, s.cfg.MaxClients, s.loop.TurnMono, func(c *session) {
-		c.catchUp()
-		if c.unauthEntry.Queued() {
-			c.close(disconnect.NoAuth)
-		}
-	})
+	return s.unauthenticated.MakeRoom(s.regularSessions, s.cfg.MaxClients, s.loop.TurnMono, (*session).evictUnauthenticated)
+}
+
+// evictUnauthenticated closes c, unless its unread input authenticates it.
+func (c *session) evictUnauthenticated() {
+	c.catchUp()
+	if c.unauthEntry.Queued() {
+		c.close(disconnect.NoAuth)
+	}
 }
 
 // catchUp executes c's input out of turn, before c is evicted. Under load, its AUTH may have arrived but not

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/vedette-ha/vedette/integration/internal/chaos/sandbox"
@@ -41,6 +42,7 @@ type siteFault struct {
 	name, title string
 	victim      int  // the host that the fault hits, or applicationHost if the Raft leader's place is irrelevant
 	replaces    bool // the run lasts until there is a new master
+	demotes     bool // and until the old one is a replica
 	disk        bool // Redis needs an AOF to notice it
 	idle        int  // TLS connections to the data hosts' proxy ports
 	inject      func(ctx context.Context, s *site, victim int) error
@@ -211,6 +213,11 @@ func (f siteFault) measure(ctx context.Context, b *bench, side, name string) (me
 		return nil, err
 	}
 	defer s.close()
+	return f.injectUnderLoad(ctx, s, name != f.name, b.faults.giveUp)
+}
+
+// injectUnderLoad injects the fault while default clients write, and waits up to giveUp for them to recover.
+func (f siteFault) injectUnderLoad(ctx context.Context, s *site, leaderOnVictim bool, giveUp time.Duration) (metrics, error) {
 	idle := make(idleConns, f.idle)
 	defer idle.close()
 	if err := idle.connect(ctx, s.dialHostProxy); err != nil {
@@ -220,17 +227,17 @@ func (f siteFault) measure(ctx context.Context, b *bench, side, name string) (me
 	a := startApplication(writing, "writer", s.applicationClient, retryAfter)
 	defer a.stop()
 	defer abort()
-	if err := f.prepare(ctx, s, a, name != f.name); err != nil {
+	if err := f.prepare(ctx, s, a, leaderOnVictim); err != nil {
 		return nil, err
 	}
 	injected := time.Now()
 	if err := f.inject(ctx, s, f.victim); err != nil {
 		return nil, err
 	}
-	limited, cancel := context.WithTimeout(ctx, b.faults.giveUp)
+	limited, cancel := context.WithTimeout(ctx, giveUp)
 	defer cancel()
 	m := metrics{}
-	err = f.awaitRecovery(limited, s, a, injected, m)
+	err := f.awaitRecovery(limited, s, a, injected, m)
 	ended := time.Now()
 	if err != nil {
 		abort()
@@ -280,6 +287,10 @@ func (f siteFault) awaitRecovery(ctx context.Context, s *site, a *application, i
 		}
 		master, err := s.master(ctx)
 		replaced = err == nil && master != masterHost
+		if replaced && f.demotes {
+			v, _ := s.server(ctx, masterHost, "INFO", "replication")
+			replaced = strings.Contains(v.Text(), "role:slave")
+		}
 	}
 	if err := a.awaitSteady(ctx, steadyTime); err != nil || f.name != slowReplicaCase || s.side == redisSide {
 		return err

@@ -4,7 +4,7 @@
 //
 //	go run ./integration/bench [flags] [SUITE ...]
 //
-// The suites are faults, recovery, soak, reference, sweep, cloud, idle, serving, cores, types, scripts, memory, typememory, stalls, large, snapshot, fullsync, import, aof,
+// The suites are faults, overredis, recovery, soak, reference, sweep, cloud, idle, serving, cores, types, scripts, memory, typememory, stalls, large, snapshot, fullsync, import, aof,
 // backup, failover, noloss, standby, reads, proxy, cache, cluster, shards, idlecluster, proxyshards, moves, sentinels, tls, modules, search and vectors.
 // By default all of them run. Each result is appended to a per-suite file in the -out directory, so the
 // next invocation resumes where the last one stopped; -fresh starts over. `bench report` prints tables
@@ -81,7 +81,7 @@ type benchCase struct {
 
 // suites returns all suites in run order.
 func suites() []suite {
-	return []suite{faultsSuite(), recoverySuite(), referenceSuite(), sweepSuite(), cloudSuite(), idleSuite(), servingSuite(), coresSuite(), typesSuite(), scriptsSuite(), memorySuite(), typeMemorySuite(), stallsSuite(), largeSuite(), snapshotSuite(), fullSyncSuite(), importSuite(), aofSuite(),
+	return []suite{faultsSuite(), overRedisSuite(), recoverySuite(), referenceSuite(), sweepSuite(), cloudSuite(), idleSuite(), servingSuite(), coresSuite(), typesSuite(), scriptsSuite(), memorySuite(), typeMemorySuite(), stallsSuite(), largeSuite(), snapshotSuite(), fullSyncSuite(), importSuite(), aofSuite(),
 		backupSuite(), failoverSuite(), noLossSuite(), standbySuite(), readsSuite(), proxySuite(), cacheSuite(), clusterSuite(), shardsSuite(), idleClusterSuite(), proxyShardsSuite(), migrationSuite(), sentinelsSuite(), tlsSuite(), modulesSuite(), searchSuite(), vectorsSuite(), soakSuite()}
 }
 

@@ -82,7 +82,7 @@ func (f idleFault) idleCount(b *bench, side string) int {
 func (f idleFault) measure(ctx context.Context, b *bench, n int) (metrics, error) {
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Minute)
 	defer cancel()
-	c, maxClients := b.referenceConfig(vedetteSide), strconv.Itoa(f.conns+100)
+	c, maxClients := b.referenceConfig(vedetteSide), strconv.Itoa(f.conns+f.conns/8+100) // one host gets nine tenths
 	c.ServerLines = []string{"maxclients " + maxClients}
 	set, err := b.startReference(ctx, c, "--maxclients", maxClients)
 	if err != nil {

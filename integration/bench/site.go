@@ -47,7 +47,7 @@ type site struct {
 	latency            *sandbox.Latency // nil without siteSettings.roundTrip
 	ips                []string
 	servers, sentinels []*child.Process
-	proxy              *child.Process // nil with Redis
+	proxy              *child.Process // nil if the clients connect directly
 	password           string         // of the application
 	tls                *tls.Config    // with a client certificate; nil with Redis
 	admin              *admin.Deployment
@@ -60,6 +60,8 @@ type siteSettings struct {
 	serverArgs []string      // added to the data servers' command lines
 	fsync      time.Duration // if not 0, a delay that replaces each fsync
 	roundTrip  time.Duration // between any two hosts
+
+	vedetteSentinels, proxy bool // Vedette supervises the Redis servers, and also has a local proxy
 }
 
 // startSite starts a site and waits until it could lose its master. The caller must close it.
@@ -89,6 +91,9 @@ func (b *bench) startSite(ctx context.Context, side, name string, r siteSettings
 		err = s.installVedette(ctx, b.vedette, &access)
 	default:
 		err = s.installRedis(b.redis, r)
+	}
+	if r.vedetteSentinels {
+		s.replaceSentinels(b.vedette, r.proxy)
 	}
 	for _, p := range s.servers {
 		p.Args = append(p.Args, r.serverArgs...)

@@ -17,7 +17,7 @@ func TestOnlyDiscoveryFindsTheMaster(t *testing.T) {
 		"internal/admin/inspect.go":          1, // filtered by excludeForeign
 		"internal/admin/switch.go":           2, // progress of a failover, on the sentinel that runs it
 		"cli/internal/install/wait.go":       1, // no-loss state, from Inspect's source
-		"cli/internal/rolling/state.go":      1, // the same
+		"cli/internal/gate/state.go":         1, // the same
 		"cli/internal/manage/manage.go":      1, // the same
 		"cli/internal/demo/partition.go":     1, // the same, through Any
 		"cli/internal/drill/runner/facts.go": 1, // settings, through Any
@@ -26,6 +26,7 @@ func TestOnlyDiscoveryFindsTheMaster(t *testing.T) {
 		"cli/internal/importer/cutover.go":   1, // no-loss state, through Any
 		"cli/internal/importer/plan.go":      1, // master names
 		"cli/internal/importer/roles.go":     1, // each source sentinel's quorum, and that all agree
+		"cli/internal/adopt/observe.go":      1, // checks that all sentinels agree
 		"vedettetest/wait.go":                1, // checks that all sentinels agree
 	}
 	query := regexp.MustCompile(`(?i)"sentinel",\s*"masters?"|"get-master-addr-by-name"`)

@@ -42,11 +42,11 @@ const (
 	// decisions are the state machines and rules, which the simulator and the replay run deterministically.
 	decisions packageSet = ` ./failover/... -./failover/internal/model/... ./server/cluster ./server/internal/admission
 		./sentinel/internal/membership ./sentinel/internal/featurelevel ./backup/internal/catalog ./internal/cutover ./internal/desired ./internal/diagnosis
-		./internal/topology ./internal/lineage `
+		./internal/topology ./internal/lineage ./internal/quarantine `
 	// pureLibraries need no I/O or synchronization. failpoint is a no-op without its build tag.
 	pureLibraries packageSet = ` bytes cmp container/heap crypto/sha256 encoding/base64 encoding/hex encoding/json errors fmt iter
 		maps math math/bits slices sort strconv strings time unicode/... ./internal/failpoint ./internal/info
-		./internal/lineage/generation ./internal/ordered ./internal/proxymsg ./internal/slot ./internal/text/bit
+		./internal/lineage/generation ./internal/ordered ./internal/proxymsg ./internal/slot ./internal/text/bit ./internal/text/bytecount
 		./internal/text/glob ./internal/text/release ./internal/text/human ./internal/text/plural ./internal/text/shellquote ./server/cluster/wire `
 )
 
@@ -139,25 +139,28 @@ func escapesConfinement(importer, imported string) bool {
 	for libraries, importers := range map[packageSet]packageSet{
 		"github.com/rs/zerolog golang.org/x/sys/... golang.org/x/sync/...": "./... -./module",
 
-		"github.com/hashicorp/... go.etcd.io/bbolt/...":    "./sentinel/quorum/... ./sentinel/internal/raft*/...",
-		"filippo.io/age github.com/klauspost/compress/...": "./backup/internal/archive ./internal/reference/bundle",
-		"golang.org/x/exp/apidiff golang.org/x/tools/...":  "./integration/...",
-		"charm.land/bubbletea/...":                         "./cli/internal/top",
-		"github.com/blevesearch/...":                       "./server/search",
-		"github.com/coreos/go-systemd/...":                 "./cli/internal/systemd ./internal/platform/fdstore",
-		"github.com/minio/...":                             "./backup/internal/objects",
-		"github.com/prometheus/...":                        "./internal/web",
-		"github.com/redis/go-redis/...":                    "./integration/bench ./integration/internal/hosts",
-		"github.com/tetratelabs/wazero/...":                "./server/wasm",
-		"github.com/tidwall/redcon":                        "./internal/netpoll ./cli/internal/dev",
-		"github.com/urfave/cli/...":                        "./cli",
-		"github.com/youmark/pkcs8":                         "./internal/tlsconfig",
-		"github.com/zeebo/xxh3":                            "./server/command",
-		"golang.org/x/net/dns/dnsmessage":                  "./integration/...",
-		"go.yaml.in/yaml/v3":                               "./cli/internal/deployfile",
-		"golang.org/x/term":                                "./cli ./cli/internal/shell",
-		"mvdan.cc/sh/...":                                  "./cli/internal/sh",
-		"software.sslmate.com/src/go-pkcs12":               "./internal/reference/bundle",
+		"filippo.io/age/...": "./backup/internal/archive ./internal/reference/bundle ./cli/internal/operators",
+		"filippo.io/edwards25519/... golang.org/x/crypto/ssh": "./cli/internal/operators",
+
+		"github.com/hashicorp/... go.etcd.io/bbolt/...":   "./sentinel/quorum/... ./sentinel/internal/raft*/...",
+		"github.com/klauspost/compress/...":               "./backup/internal/archive ./internal/reference/bundle",
+		"golang.org/x/exp/apidiff golang.org/x/tools/...": "./integration/...",
+		"charm.land/bubbletea/...":                        "./cli/internal/top",
+		"github.com/blevesearch/...":                      "./server/search",
+		"github.com/coreos/go-systemd/...":                "./cli/internal/systemd ./internal/platform/fdstore",
+		"github.com/minio/...":                            "./backup/internal/objects",
+		"github.com/prometheus/...":                       "./internal/web",
+		"github.com/redis/go-redis/...":                   "./integration/bench ./integration/internal/hosts",
+		"github.com/tetratelabs/wazero/...":               "./server/wasm",
+		"github.com/tidwall/redcon":                       "./internal/netpoll ./cli/internal/dev",
+		"github.com/urfave/cli/...":                       "./cli",
+		"github.com/youmark/pkcs8":                        "./internal/tlsconfig",
+		"github.com/zeebo/xxh3":                           "./server/command",
+		"golang.org/x/net/dns/dnsmessage":                 "./integration/...",
+		"go.yaml.in/yaml/v3":                              "./cli/internal/deployfile",
+		"golang.org/x/term":                               "./cli ./cli/internal/shell",
+		"mvdan.cc/sh/...":                                 "./cli/internal/sh",
+		"software.sslmate.com/src/go-pkcs12":              "./internal/reference/bundle",
 	} {
 		if libraries.has(imported) {
 			return !importers.has(importer)

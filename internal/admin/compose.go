@@ -128,7 +128,8 @@ func compose(now time.Time, requested string, views []*sentinelView, reports []*
 		m := r.summary()
 		f := p.facts(&m, r, nodes, views)
 		m.project(f, r, nodes)
-		p.electing = p.electing || f.Leaderless()
+		p.electing = p.electing || (f.Leaderless() && !f.RedisFailsOver())
+		p.markPassive(f)
 		whyOutdated := m.mergeBackups(f, views)
 		found := diagnosis.Diagnose(f)
 		m.Writes, m.Guarantee = diagnosis.WriteVerdict(f, found), diagnosis.GuaranteeVerdict(f)
@@ -152,6 +153,15 @@ func compose(now time.Time, requested string, views []*sentinelView, reports []*
 		p.addFindings(diagnosis.DiagnoseNoView(queryResults(views), requested, p.Monitored))
 	}
 	return p
+}
+
+// markPassive marks the Vedette sentinels that need no Raft majority, because a Redis Sentinel would fail f over.
+func (p *Snapshot) markPassive(f *topology.Set) {
+	for i := range p.Sentinels {
+		if s := &p.Sentinels[i]; s.Ours && f.RedisFailsOver() {
+			s.Passive = true
+		}
+	}
 }
 
 // summary returns what the standard replies say about the replica set as a whole.

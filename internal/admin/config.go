@@ -43,6 +43,7 @@ func mergeConfig(f *topology.Set, nodes map[string]nodeReply) {
 	if servers[0] == nil {
 		return
 	}
+	f.MasterSettings = servers[0].Settings
 	for i := range f.Replicas {
 		if r := &f.Replicas[i]; nodes[r.Addr].config != nil && r.Trouble != "stranger" && r.MovedTo == "" && r.OtherSet == "" {
 			servers = append(servers, nodes[r.Addr].config)

@@ -55,6 +55,7 @@ func (p *Snapshot) facts(m *Master, r *report, nodes map[string]nodeReply, views
 	for _, s := range f.Servers() {
 		mergeNodeReply(s, nodes)
 	}
+	f.DetectRedis()
 	mergeConfig(f, nodes)
 	for _, a := range views {
 		f.Sentinels = mergeSentinelView(f.Sentinels, a, m, r)
@@ -144,6 +145,7 @@ func mergeSentinelView(list []topology.Sentinel, a *sentinelView, m *Master, r *
 	}
 	s.State, s.Waits, s.Tilt = a.info["raft_state"], a.info["raft_waits"], a.info["sentinel_tilt"] == "1"
 	s.Joining, s.Version = a.joining(), a.process.Version
+	s.Redis, s.NeverVotes = !a.isVedette(), text(a.raft, "myid") != "" && text(a.raft, "votes-for-redis") == ""
 	excess, _ := a.raft.Lookup("excess-permissions")
 	s.Excess = topology.DecodeExcess(excess.Text())
 	if s.Store = a.info["raft_store"]; s.Store == "ok" {

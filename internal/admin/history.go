@@ -29,7 +29,7 @@ func (d *Deployment) CheckedHistory(ctx context.Context, name string, count int)
 	raft, _ := d.firstResponse(ctx, seeds, "SENTINEL", "RAFT-STATUS")
 	if stale = whyStale(raft); stale != "" {
 		if v, ok := d.askCurrentMember(ctx, raft, args); ok {
-			return records(v, sentinelAddrs(raft)), "", nil
+			return d.markOverRedis(ctx, seeds, records(v, sentinelAddrs(raft))), "", nil
 		}
 	}
 	v, err := d.firstResponse(ctx, seeds, args...)
@@ -39,7 +39,25 @@ func (d *Deployment) CheckedHistory(ctx context.Context, name string, count int)
 	if err != nil {
 		return nil, "", err
 	}
-	return records(v, sentinelAddrs(raft)), stale, nil
+	return d.markOverRedis(ctx, seeds, records(v, sentinelAddrs(raft))), stale, nil
+}
+
+// markOverRedis sets OverRedis in the records with lost writes, and returns list.
+func (d *Deployment) markOverRedis(ctx context.Context, seeds []string, list []Failover) []Failover {
+	overRedis := map[string]bool{}
+	for i := range list {
+		r := &list[i]
+		if r.Lost <= 0 {
+			continue
+		}
+		if _, asked := overRedis[r.Master]; !asked {
+			reply, _ := d.firstResponse(ctx, seeds, "SENTINEL", "FACTS", r.Master) // without it, the advice is merely less specific
+			facts := factsOf(reply, r.Master)
+			overRedis[r.Master] = facts != nil && facts.OverRedis
+		}
+		r.OverRedis = overRedis[r.Master]
+	}
+	return list
 }
 
 // whyStale returns why the sentinel with this reply to SENTINEL RAFT-STATUS may have missed Raft entries, or "".

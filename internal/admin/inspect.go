@@ -61,6 +61,7 @@ func (d *Deployment) Inspect(ctx context.Context) *Snapshot {
 	views = append(views, d.fetchViews(ctx, d.discoverSentinels(ctx, views))...)
 	d.excludeForeign(ctx, views)
 	reports := d.fetchReports(ctx, views)
+	d.fetchDirectWriters(ctx, reports)
 	return compose(time.Now(), d.access.Master, views, reports, d.fetchNodes(ctx, reports))
 }
 

@@ -14,6 +14,7 @@ import (
 func (m *Master) project(f *topology.Set, r *report, nodes map[string]nodeReply) {
 	m.RecentLoss, m.Cluster, m.Drift, m.Zones = f.RecentLoss(), f.Cluster, f.Config.Drift(), f.Zones
 	m.Proxies, m.Detection = append(m.Proxies, f.Proxies...), f.Detection
+	m.HasVoters = f.Voting != nil
 	m.GoneProxies, m.Changes = f.GoneProxies, f.Changes
 	cache := r.cachedInfo()
 	master := listedServer(f, r.master.entry(), nodes)

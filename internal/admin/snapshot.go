@@ -2,6 +2,8 @@ package admin
 
 import (
 	"encoding/json"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/desired"
@@ -167,6 +169,8 @@ type Master struct {
 	// Writes, Guarantee and the master's Traffic are for display.
 	Writes, Guarantee diagnosis.Verdict `json:"-"`
 	Traffic           info.Traffic      `json:"-"`
+	// HasVoters is set in no-loss mode over Redis servers.
+	HasVoters bool `json:"-"`
 }
 
 // Replica describes one replica of a [Master].
@@ -204,8 +208,9 @@ type Sentinel struct {
 	Waits   string                `json:"waits"`
 	Store   string                `json:"store"` // "ok" or a Raft store fault; Vedette only
 	Tilt    bool                  `json:"tilt"`
-	Joining bool                  `json:"joining"` // just started and not yet part of a quorum
-	Masters map[string]MasterView `json:"masters"` // by master name
+	Joining bool                  `json:"joining"`           // just started and not yet part of a quorum
+	Passive bool                  `json:"passive,omitempty"` // it votes for Redis Sentinels and follows their failovers
+	Masters map[string]MasterView `json:"masters"`           // by master name
 
 	CertificateExpires time.Time `json:"certificate_expires,omitzero"` // zero without TLS, or if not reported
 	info.Placement
@@ -240,10 +245,13 @@ type Failover struct {
 	Lost        int64            `json:"lost_bytes"` // a lower bound; -1: unknown
 	Candidates  []Candidate      `json:"candidates"`
 	Steps       []Step           `json:"steps"`
+	OverRedis   bool             `json:"-"` // Lost is positive, and the servers are Redis servers
 }
 
 // Succeeded reports whether a replica was promoted.
-func (f *Failover) Succeeded() bool { return !f.Switched.IsZero() && !topology.KeepsMaster(f.Outcome) }
+func (f *Failover) Succeeded() bool {
+	return !f.Switched.IsZero() && !topology.KeepsMaster(f.Outcome) && !strings.HasPrefix(f.Outcome, "aborted")
+}
 
 // Candidate is a replica that was considered for promotion.
 type Candidate struct {
@@ -259,4 +267,12 @@ type Step struct {
 	What   string    `json:"what"`
 	By     string    `json:"by"` // host:port of a sentinel, or its id
 	Detail string    `json:"detail"`
+}
+
+// LossText says what the failover has lost. Over Redis, no-loss mode covers only writes through a proxy.
+func (f *Failover) LossText() string {
+	if f.Lost == 0 && slices.ContainsFunc(f.Steps, func(s Step) bool { return s.What == topology.StepVoted }) {
+		return diagnosis.Loss(0) + " that a proxy had acknowledged"
+	}
+	return diagnosis.Loss(f.Lost)
 }

@@ -118,7 +118,7 @@ func (d *Deployment) recent(ctx context.Context, r SwitchRequest) ([]Failover, e
 	if err != nil && raft.Err() == nil {
 		return nil, err
 	}
-	return records(v, sentinelAddrs(raft)), nil
+	return d.markOverRedis(ctx, []string{r.Sentinel}, records(v, sentinelAddrs(raft))), nil
 }
 
 // awaitFailover polls SENTINEL HISTORY until it shows a finished failover that is newer than the record

@@ -45,7 +45,7 @@ type Change struct {
 	Roster   Roster            `json:"roster,omitzero"`
 	// Operator says who asks, as the tool knows it. It is shown, but not verified.
 	Operator string `json:"operator,omitempty"`
-	// Force accepts a setting that evicts data or blocks clients, or replaces a rotation in progress.
+	// Force accepts a setting that evicts data, blocks clients or ends persistence, or replaces a rotation in progress.
 	Force bool `json:"force,omitempty"`
 }
 
@@ -58,8 +58,6 @@ type Deployment struct {
 	// Allows returns a function that reports whether u may run a command, given by its ACL name such as
 	// "config|set".
 	Allows func(u User) func(command string) bool
-	// ParseMemory converts a size such as 4gb to bytes.
-	ParseMemory func(size string) (uint64, error)
 }
 
 // Next returns the state that results from applying c to s, which may be nil. It fails if c is
@@ -115,15 +113,22 @@ func (s *State) applySettings(c Change, d Deployment) error {
 	if len(c.Settings) == 0 {
 		return errors.New("no setting was given")
 	}
+	if err := s.checkPersistence(c, d); err != nil {
+		return err
+	}
+	settings := map[string]string{}
 	for _, given := range slices.Sorted(maps.Keys(c.Settings)) {
 		name, value := CanonicalName(given), c.Settings[given]
 		if err := checkSettingName(name); err != nil {
 			return err
 		}
-		if harm := immediateHarm(name, value, d); harm != "" && !c.Force {
-			return fmt.Errorf("%s; add --force if that is intended", harm)
-		}
 		s.setSetting(name, value)
+		settings[name] = value
+	}
+	for i := range d.Servers {
+		if harms := UsageOf(d.Servers[i].Addr, &d.Servers[i].Info).Harms(settings); len(harms) > 0 && !c.Force {
+			return fmt.Errorf("%s; add --force if that is intended", harms[0].Text)
+		}
 	}
 	return nil
 }

@@ -11,13 +11,12 @@ import (
 	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/internal/info"
 	"github.com/vedette-ha/vedette/internal/reference"
-	"github.com/vedette-ha/vedette/internal/text/conf"
 )
 
 // newDeployment returns a master and two replicas that replicate as repl, with sentinels that log in as
 // default. Each password equals the user's name.
 func newDeployment() Deployment {
-	d := Deployment{ParseMemory: conf.ParseMemory, Sentinel: Login{Password: []byte("default")}, Allows: func(u User) func(string) bool {
+	d := Deployment{Sentinel: Login{Password: []byte("default")}, Allows: func(u User) func(string) bool {
 		preview := acl.Preview(frontend.RoleServer.ACL(), u.Commands)
 		return func(command string) bool { return preview.MayRun(command) }
 	}}

@@ -3,7 +3,6 @@ package desired
 import (
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 )
 
@@ -64,27 +63,4 @@ func checkLockout(previous, next *State, admin Login, d Deployment) error {
 		}
 	}
 	return nil
-}
-
-// spareClients is how many connections maxclients must leave for sentinels and tools that reconnect.
-const spareClients = 16
-
-// immediateHarm returns how a setting would evict data or block clients as soon as it is applied, or "".
-// It leaves invalid values to the servers.
-func immediateHarm(name, value string, d Deployment) string {
-	number, _ := strconv.ParseInt(value, 10, 64)
-	bytes, _ := d.ParseMemory(value)
-	for i := range d.Servers {
-		switch s, in := &d.Servers[i], &d.Servers[i].Info; {
-		case name == "maxmemory" && bytes > 0 && bytes < uint64(max(in.MemoryCounted, 0)):
-			return fmt.Sprintf("%s uses %d bytes, so this maxmemory would evict keys or reject writes", s.Addr, in.MemoryCounted)
-		case name == "maxmemory-policy" && !strings.EqualFold(value, "noeviction") && in.Policy == "noeviction" && in.MemoryMax > 0 && in.MemoryCounted > in.MemoryMax:
-			return s.Addr + " is over maxmemory, so this policy would evict keys"
-		case name == "maxclients" && number > 0 && number < in.Clients+spareClients:
-			return fmt.Sprintf("%s has %d connections, so this maxclients would turn clients and sentinels away", s.Addr, in.Clients)
-		case name == "min-replicas-to-write" && in.RoleName() == "master" && number > 0 && number >= int64(len(in.Acks)):
-			return fmt.Sprintf("the master %s has %d online replicas, so this value would reject all writes now or after one failure", s.Addr, len(in.Acks))
-		}
-	}
-	return ""
 }

@@ -34,9 +34,22 @@ func (s *State) InitialMaxmemory(servers []*Server) string {
 	if slices.ContainsFunc(infos, func(i *info.Server) bool { return i.Loading || i.MaxmemoryAuto > int64(len(infos)) }) {
 		return ""
 	}
-	limit, _ := info.SafeMaxmemory(infos)
-	if slices.ContainsFunc(infos, func(i *info.Server) bool { return i.MemoryCounted > limit }) {
+	limit := DerivedMaxmemory(infos)
+	if exceeds(infos, limit) {
 		return "0" // the limit would evict keys or stop writes, as after a rebuild, so a finding leaves it to the operator
 	}
 	return strconv.FormatInt(limit, 10)
+}
+
+// DerivedMaxmemory returns the limit that fits the servers' memory and, unless their data exceeds that, their disks.
+func DerivedMaxmemory(servers []*info.Server) int64 {
+	limit, _ := info.SafeMaxmemory(servers)
+	if disk, i := info.DiskMaxmemory(servers); i >= 0 && (limit == 0 || disk < limit) && !exceeds(servers, disk) {
+		return disk
+	}
+	return limit
+}
+
+func exceeds(servers []*info.Server, limit int64) bool {
+	return slices.ContainsFunc(servers, func(i *info.Server) bool { return i.MemoryCounted > limit })
 }

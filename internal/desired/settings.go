@@ -85,7 +85,7 @@ func relevantSettings() []relevantSetting {
 		{"proto-max-bulk-len", always}, {"client-query-buffer-limit", always}, {"protected-mode", always},
 		{"tls-auth-clients", always}, {"tls-auth-clients-user", always}, {"tls-replication", always}, {"reply-version", always},
 		{"appendonly", lessDurable("no", "yes")}, {"appendfsync", lessDurable("no", "everysec", "always")},
-		{"save", nil}, {"stop-writes-on-bgsave-error", nil}, {"maxclients", nil}, {"maxmemory-clients", nil},
+		{"save", nil}, {"stop-writes-on-bgsave-error", nil}, {"maxclients", nil}, {"maxmemory-clients", nil}, {"fair-client-limits", nil},
 		{"client-output-buffer-limit", nil}, {"repl-backlog-size", nil}, {"repl-timeout", nil}, {"busy-reply-threshold", nil},
 	}
 }
@@ -122,7 +122,7 @@ func MasterOptionNames() []string {
 	return strings.Fields(`quorum down-after-milliseconds failover-timeout parallel-syncs master-reboot-down-after-period
 		crash-down-after-milliseconds fast-detection silent-down-after-milliseconds disk-down-after-milliseconds failover-min-interval
 		empty-master-guard prefer-zones exclude-zones only-zones min-ack-replicas ack-patience-milliseconds
-		no-loss-reads no-loss-prefer no-loss-other-zone no-loss distant-zones`)
+		no-loss-reads no-loss-prefer no-loss-other-zone no-loss distant-zones confirm-cold-start`)
 }
 
 // IsMasterOption reports whether name is one of [MasterOptionNames]. Only no-loss is also a setting of data servers.

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/vedette-ha/vedette/internal/info"
+	"github.com/vedette-ha/vedette/internal/quarantine"
 	"github.com/vedette-ha/vedette/internal/topology"
 )
 
@@ -40,8 +41,11 @@ func restatements() []rule {
 		{faults(KindCertificate, KindTLSMismatch, KindSentinelCertificate, KindSentinelTLSMismatch), sameSet, signals(info.SignalHandshake)},
 		{faults(KindProtectedMode, KindNoConnections), sameSet, signals(info.SignalConnection)},
 		{faults(KindFullSyncLoop), sameSet, signals(info.SignalOutputBuffer)},
-		{faults(KindClientsFull), sameProcess, signals(info.SignalMaxClients)},
+		{faults(KindClientsFull), sameProcess, signals(info.SignalMaxClients, info.SignalClientConnections)},
+		{signals(info.SignalClientConnections), sameProcess, faults(KindConnectionsRejected)},
 		{faults(KindMemoryFull), sameProcess, signals("OOM")},
+		{faults(KindQuarantine), anywhere, signals(quarantine.ErrorPrefix)},
+		{faults(KindDiskFull), sameSet, signals("MISCONF")},
 		{signals("NOAUTH"), sameProcess, signals("NOAUTH")}, // the handshake of a client whose commands are refused too
 		{func(f *Finding) bool { return f.isMalfunction() && !f.kind().has(shared) }, sameSet, signals("NOREPLICAS", "MASTERDOWN", "CLUSTERDOWN", "LOADING")},
 		{(*Finding).isMalfunction, sameProcess, isUnspecific},
@@ -58,7 +62,7 @@ func restatements() []rule {
 // explanations lists the effects that keep their place in JSON, metrics and alerts, but are shown under their cause.
 func explanations() []rule {
 	ended := faults(KindExited, KindRestartLoop, KindHostMemoryFull)
-	disk := faults(KindDiskHung, KindDiskError, KindSentinelDisk, KindDiskSoon, KindFileLost, KindDiskSlow, KindSentinelDiskSlow)
+	disk := faults(KindDiskHung, KindDiskFull, KindDiskError, KindSentinelDisk, KindDiskSoon, KindFileLost, KindDiskSlow, KindSentinelDiskSlow)
 	names, certificates := faults(KindDNS, KindUnresolved), faults(KindCertificate, KindSentinelCertificate, KindCertificateSoon)
 	link := faults(KindNetwork, KindPartialPartition, KindMasterUnseen, KindUnresponsive, KindSentinelUnresponsive, KindNoConnections)
 	replication := except(faults(KindLinkDown, KindSyncing, KindLoading, KindIneligible, KindNoAcks, KindLag, KindSlowReplica, KindNoSpareInSync,
@@ -76,6 +80,7 @@ func explanations() []rule {
 		{func(f *Finding) bool { return f.rootCause && f.Is(KindNextStart) }, sameHost, disk},
 		{disk, sameHost, either(disk, mention("disk", "no space", "read-only file system", "input/output error"))},
 		{disk, sameSet, faults(KindNotSaved)},
+		{faults(KindDiskFull), sameSet, faults(KindWritesFail)},
 		{ended, sameProcess, either(ended, faults(KindRefused, KindUnresponsive, KindProxyMissing), signals(info.SignalLastExit))},
 		{func(f *Finding) bool {
 			return f.rootCause && !f.Is(KindNextStart) && f.process.role == topology.RoleServer
@@ -97,7 +102,7 @@ func explanations() []rule {
 		{faults(KindConnectionsRejected), sameSet, service},
 		{signals("WRONGPASS"), sameProcess, signals("NOAUTH")},
 		{faults(KindAuthFailures), sameSet, faults(KindNoReplica)},
-		{except(anything, faults(KindSiteDown)), sameFault, anything}, // each set is promoted with its own command
+		{except(anything, faults(KindSiteDown, KindSiteUnconfirmed)), sameFault, anything}, // each set is promoted or confirmed with its own command
 	}
 }
 

@@ -55,7 +55,7 @@ type shell struct{ f *topology.Set }
 
 // writeRemedy sets the Advice, Commands, Remedy and Command of f.
 func (sh shell) writeRemedy(f *Finding) {
-	r := f.remedy
+	r := sh.throughApply(f, sh.applicable(f.remedy))
 	lead := strings.TrimRight(r.text, ".:") + ":"
 	f.Advice, f.Remedy = r.text, r.text
 	for _, c := range r.commands {
@@ -72,7 +72,7 @@ func (sh shell) writeRemedy(f *Finding) {
 	if steps := strings.Join(r.steps, "; "); steps != "" {
 		f.Advice, f.Remedy = lead+" "+steps, lead+" `"+steps+"`."
 	}
-	if purpose, c := sh.defaultCommand(f); c.line != "" {
+	if purpose, c := sh.defaultCommand(f); c.line != "" && !sh.unavailable(c.line) {
 		f.Remedy, f.Command = strings.TrimSpace(f.Remedy+" "+purpose+":"), c.String()
 	}
 }
@@ -152,6 +152,8 @@ func (sh shell) unitOf(p process) string {
 	case isListed:
 		return listed.Unit
 	case p.role == "" || sh.f.NoSystemd || sh.f.Unrecorded || sh.f.Name == "" || p.server != nil && p.server.Info.Known() && !p.server.Info.Vedette:
+		return ""
+	case slices.ContainsFunc(sh.f.Sentinels, func(s topology.Sentinel) bool { return s.Redis && s.Addr == p.addr }):
 		return ""
 	case p.role == topology.RoleProxy: // a host may have several
 		return "vedette-proxy*"

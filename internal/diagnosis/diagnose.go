@@ -12,7 +12,11 @@ import (
 
 // Diagnose returns the findings for a replica set, most severe first.
 func Diagnose(f *topology.Set) []Finding {
-	ck := newChecker(f)
+	ck := newChecker(withoutPassiveStates(f))
+	if f.ColdStart != nil && f.Undecided.Code == "" {
+		ck.reportColdStart() // the usual advice for a set without a master could discard the standby site's writes
+		return ck.results()
+	}
 	ck.checkReplicaSet()
 	checkSites(ck)
 	ck.checkPath()
@@ -20,6 +24,8 @@ func Diagnose(f *topology.Set) []Finding {
 	ck.checkSymptoms()
 	ck.checkLosses()
 	ck.checkBackups()
+	ck.checkMixed()
+	ck.checkExposure()
 
 	return ck.results()
 }
@@ -30,7 +36,7 @@ func DiagnoseServer(at time.Time, s topology.Server) []Finding {
 	if s.Role = s.Info.RoleName(); s.Role == "slave" {
 		subject = "The replica " + s.Addr
 	}
-	ck := newChecker(&topology.Set{At: at, Master: topology.Server{Addr: s.Addr}})
+	ck := newChecker(&topology.Set{At: at, Master: topology.Server{Addr: s.Addr}, OverRedis: s.Info.Version != "" && !s.Info.Vedette})
 	if ck.checkAvailability(&s, subject) == nil {
 		ck.checkInfo(&s, subject)
 		budgetOf(&s).check(ck, &s, subject)

@@ -52,6 +52,7 @@ func (s *faultCase) test(t *testing.T) {
 	f := healthyFacts()
 	s.edit(f)
 	found := Diagnose(f)
+	checkAdviceOverRedis(t, *f)
 	t.Log("\n" + strings.Join(Lines(f), "\n"))
 	if len(found) == 0 {
 		t.Fatal("no findings")
@@ -139,7 +140,7 @@ func TestSteady(t *testing.T) {
 // For each fault, the first finding gives the root cause and a remedy, and symptoms are not reported
 // separately.
 func TestFaults(t *testing.T) {
-	for _, s := range slices.Concat(sentinelFaults(), masterFaults(), replicaFaults(), serviceFaults()) {
+	for _, s := range slices.Concat(sentinelFaults(), masterFaults(), replicaFaults(), serviceFaults(), votingFaults()) {
 		t.Run(s.name, s.test)
 	}
 }

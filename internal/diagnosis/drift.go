@@ -99,6 +99,10 @@ func (ck *checker) reportDrift(d desired.Difference, all []desired.Difference) {
 		found.instruct("If a change on the master was a mistake, undo it there. Only if the master's user is the right one, give it to every server", ck.managementCommand("user set", name))
 	case d.Name == "masterauth":
 		found.instruct("Check masteruser, or set a password that all servers accept", ck.managementCommand("config set", name, "--value-file", "FILE"))
+	case d.Name == "appendonly" && d.MasterValue == "no": // the master's value may end all persistence
+		found.instruct("Unless this is intended (see vedette config ignore), enable the AOF on every server", ck.managementCommand("config set", name, "yes"))
+	case d.Name == "save" && d.MasterValue == "":
+		found.instruct("Give every server the same save points with vedette config set. If the difference is intended", ck.managementCommand("config ignore", name))
 	case !desired.Manageable(d.Name):
 		found.instruct("Set it on each server with CONFIG SET and CONFIG REWRITE. If the difference is intended", ck.managementCommand("config ignore", name))
 	default:

@@ -36,6 +36,42 @@ func (ck *checker) checkFiles(addr, subject, faults, reported string) {
 	}
 }
 
+// reportNoRoom reports a server whose disk has no room for more data.
+func (ck *checker) reportNoRoom(kind Kind, s *topology.Server, subject string) *Finding {
+	return ck.report(kind, s.Addr, "The disk of "+human.LowerFirst(subject)+" has no room for more data: "+human.Size(s.Info.DiskFree)+
+		" are free, and its AOF has "+human.Size(s.Info.AOFSize)+".").
+		impact("While too few servers have room, writes that add data fail with MISCONF.").
+		advise("Free disk space, enlarge the disk, or delete keys. The server recovers automatically once a new AOF fits.")
+}
+
+// reportDamage reports a server that has started without its damaged files.
+func (ck *checker) reportDamage(s *topology.Server, subject string) *Finding {
+	f := ck.report(KindDamagedFiles, s.Addr, subject+" could not load "+s.Info.Damage+", which is damaged.").
+		impact("It serves no keys and cannot be promoted until it has synchronized.")
+	if s.Info.LinkError != "" && s.Info.Guard != GuardRefusing && !ck.f.Master.Down {
+		f.cite(s.Info.LinkError)
+	}
+	if ck.hasIntactServer() {
+		return f.advise("It synchronizes automatically from a confirmed master, and keeps the files. Its log file describes the damage. Check its disk.")
+	}
+	return f.advise("Start a server that has the data. If there is none, stop this one and repair its files with vedette check-aof, or move them away and restore a backup.")
+}
+
+func (ck *checker) hasIntactServer() bool {
+	return slices.ContainsFunc(ck.f.Servers(), func(s *topology.Server) bool { return s.Up && s.Info.Damage == "" })
+}
+
+// checkDamagedFiles reports the files that a server has set aside or truncated.
+func (ck *checker) checkDamagedFiles(s *topology.Server, subject string) {
+	if kept := s.Info.DamagedFiles; kept != "" {
+		ck.report(KindDamagedFiles, s.Addr, subject+" has replaced damaged data files by a full sync, and keeps them as "+kept+".").
+			impact("While they exist, further damage keeps it from starting.").advise("Check its disk, and then delete them.").Health = Healthy
+	} else if file := s.Info.TruncatedAOF; file != "" {
+		ck.report(KindDamagedFiles, s.Addr, subject+" has started with a truncated AOF: the end of "+file+" was incomplete or damaged.").
+			advise("A power failure or a full disk can cause that. Otherwise check its disk. Its log file has the offset.").Health = Healthy
+	}
+}
+
 func (ck *checker) hasFileFault() bool {
 	return ck.f.Master.Info.FileFaults != "" || slices.ContainsFunc(ck.f.Replicas, func(s topology.Server) bool { return s.Info.FileFaults != "" })
 }
@@ -57,6 +93,9 @@ func (ck *checker) checkDurability() {
 		name, _, _ := strings.Cut(setting, " ")
 		f := ck.report(KindNotDurable, "", "No-loss mode runs with "+setting+" on "+human.List(addrs[setting])+".").
 			impact("A power failure of all servers can lose acknowledged writes, and recovery needs an operator.")
+		if name == "appendonly" && !slices.ContainsFunc(ck.f.Servers(), func(s *topology.Server) bool { return !s.Down && !s.Info.NoPersistence }) {
+			f.impact("They have no save points either, so even a graceful restart of all servers loses all data.")
+		}
 		restore := repairs(ck.managementCommand("config set", name, desired.DurableValue(name)))
 		if c := ck.f.Copies; c != nil && c.Consistency {
 			f.impact("The sentinels do not let such a server continue alone.").advise("no-loss-prefer consistency requires", restore)

@@ -16,6 +16,10 @@ func DescribeEvent(event string) string {
 
 		"+false-verdict": "A master that was found silent is alive; the wait has doubled",
 
+		"+quarantine":    "A request has blocked a server, and is refused",
+		"-quarantine":    "An operator has lifted the refusal of a request",
+		"+restart-stuck": "A server that a request blocks was told to restart",
+
 		"+try-failover":                      "Failover started",
 		"+new-epoch":                         "New configuration epoch",
 		"+vote-for-leader":                   "Failover leader chosen",

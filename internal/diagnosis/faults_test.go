@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/info"
+	"github.com/vedette-ha/vedette/internal/quarantine"
 	"github.com/vedette-ha/vedette/internal/topology"
 )
 
@@ -168,6 +169,16 @@ func masterFaults() []faultCase {
 			i := &f.Master.Info
 			i.MemoryMax, i.MemoryCounted, i.Policy = 100*mb, 100*mb, "volatile-lru"
 		}, kind: KindMemoryFull, cause: "The master 10.0.0.1:6379 has reached maxmemory (100 MB), and no key has a TTL", advice: "CONFIG SET maxmemory"},
+		{name: "a named script on the only copy", edit: func(f *topology.Set) {
+			f.Master.Stuck = &topology.Stuck{Allowance: 5 * time.Second, Plan: topology.StuckHasUniqueWrites,
+				Request: info.RunningRequest{Job: "function:rank", User: "shop", Elapsed: time.Minute, CPU: time.Minute}}
+		}, kind: KindBusy, cause: "The master 10.0.0.1:6379 has been blocked for 1 min by the function rank, from the user shop", advice: "SHUTDOWN NOSAVE"},
+		{name: "a quarantined command", edit: func(f *topology.Set) {
+			entry := quarantine.Entry{ID: 3, Scope: quarantine.SameKey, Request: info.RunningRequest{Job: "keys", User: "shop"}, Server: "10.0.0.2:6379"}
+			entry.At = time.Date(2027, 1, 1, 0, 0, 0, 0, time.UTC)
+			f.Quarantine.Refusals = []quarantine.Refusal{{Entry: entry, Left: time.Minute}}
+		}, kind: KindQuarantine, cause: "At 2027-01-01T00:00:00Z, the command KEYS from the user shop blocked the server 10.0.0.2:6379", advice: "vedette quarantine lift 3",
+			hint: true},
 		{name: "an endless script", edit: func(f *topology.Set) { f.Master.Trouble = "busy" },
 			kind: KindBusy, cause: "The master 10.0.0.1:6379 is blocked by a long-running script", advice: "vedette cli -h 10.0.0.1 -p 6379 SCRIPT KILL"},
 		{name: "an endless function", edit: func(f *topology.Set) {
@@ -202,6 +213,8 @@ func masterFaults() []faultCase {
 		}, kind: KindWrongPort, cause: "The master 10.0.0.1:6379 is a sentinel", advice: "SENTINEL MONITOR m HOST 6379 2"},
 		{name: "clients are paused", edit: func(f *topology.Set) { f.Master.Info.Paused = 50 * time.Second },
 			kind: KindClientPause, cause: "CLIENT PAUSE is in effect on the master 10.0.0.1:6379 for another 50 s", advice: "CLIENT UNPAUSE"},
+		{name: "a replica's AOF is damaged", edit: func(f *topology.Set) { f.Replicas[0].Info.Damage = "/data/appendonlydir" },
+			kind: KindDamagedFiles, cause: "The replica 10.0.0.2:6379 could not load /data/appendonlydir", advice: "synchronizes automatically"},
 		{name: "a state file is lost", edit: func(f *topology.Set) { f.Master.Info.FileFaults = "append-only file=missing" },
 			kind: KindFileLost, cause: "The master 10.0.0.1:6379 has no up-to-date copy on disk of its append-only file (missing)", advice: "automatically"},
 		{name: "sentinel.conf cannot be rewritten", edit: func(f *topology.Set) { f.Sentinels[1].FileFaults = "configuration file=No space left on device" },
@@ -218,6 +231,10 @@ func masterFaults() []faultCase {
 			kind: KindDiskSoon, cause: "The disk of the master 10.0.0.1:6379 will be full in 9 min", advice: "Free disk space"},
 		{name: "the disk is full, and nothing was saved since", edit: func(f *topology.Set) { f.Master.Info.DiskFree, f.Master.Info.Memory = 1, 50*mb },
 			kind: KindDiskSoon, cause: "The disk of the master 10.0.0.1:6379 is full.", advice: "Free disk space"},
+		{name: "a rewrite would no longer fit", edit: func(f *topology.Set) { f.Master.Info.DiskRoom, f.Master.Info.DiskFree = info.RoomNone, 100*mb },
+			kind: KindDiskFull, cause: "The disk of the master 10.0.0.1:6379 has no room for more data", advice: "delete keys"},
+		{name: "deleting keys would let a failed rewrite fit", edit: func(f *topology.Set) { f.Master.Info.DiskRoom, f.Master.Info.SaveFailed = info.RoomNone, info.FileAOF },
+			kind: KindDiskError, cause: "The disk of the master 10.0.0.1:6379 has no room for more data", advice: "delete keys"},
 		{name: "the disk is slow", edit: func(f *topology.Set) { f.Master.Trend.SlowFlushes = 30 },
 			kind: KindDiskSlow, cause: "The disk of the master 10.0.0.1:6379 is too slow", advice: "iostat"},
 		{name: "a replica with a slow disk has left the in-sync set", edit: func(f *topology.Set) {

@@ -83,6 +83,11 @@ type Finding struct {
 // Is reports whether f is of one of the kinds.
 func (f *Finding) Is(kinds ...Kind) bool { return slices.Contains(kinds, f.kind()) }
 
+// IsDriftOf reports whether f is about a setting with one of the names, in which servers differ.
+func (f *Finding) IsDriftOf(names ...string) bool {
+	return f.Is(KindDrift) && slices.Contains(names, f.topic)
+}
+
 // IsLoss reports whether f is about writes that were lost or may have been.
 func (f *Finding) IsLoss() bool { return f.kind().has(dataLoss) }
 

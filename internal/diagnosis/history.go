@@ -24,6 +24,12 @@ func DescribeStep(step, detail string) string {
 		return "could not promote " + addr + ": " + DescribeExclusion(reason)
 	case "switched":
 		return "promoted " + detail + " to master"
+	case topology.StepVoted:
+		return "found that " + detail + " has every write that a proxy has acknowledged"
+	case "member replaced":
+		return "replaced the member " + strings.Replace(detail, " by ", " with ", 1)
+	case "parked again":
+		return "began to park the servers again, after a restart or a broken connection"
 	case "resumed":
 		return "resumed the failover after a restart"
 	case "taken over":
@@ -36,7 +42,7 @@ func DescribeStep(step, detail string) string {
 		return "failed back to " + detail + " to recover its writes"
 	case "old master back":
 		return "found that the old master " + strings.Replace(detail, "bytes alone", "bytes of unreplicated writes", 1)
-	case topology.Restarted, topology.Restored, topology.Discarded:
+	case topology.Restarted, topology.Restored, topology.Discarded, topology.Unparked:
 		return "recorded that " + human.LowerFirst(Rollback(step, detail))
 	}
 	if detail != "" {
@@ -48,21 +54,23 @@ func DescribeStep(step, detail string) string {
 // DescribeOutcome explains the outcome of a history record.
 func DescribeOutcome(outcome string) string {
 	return cmp.Or(map[string]string{
-		"done":                           "succeeded",
-		"timeout":                        "promotion succeeded but reconfiguring the replicas timed out",
-		"superseded":                     "superseded by a later failover",
-		"aborted: no-good-slave":         "aborted because no replica was eligible (no-good-slave)",
-		"aborted: slave-timeout":         "aborted because the replica did not catch up or become master in time (slave-timeout)",
-		"aborted: standby-behind":        "aborted before the standby site had caught up (standby-behind)",
-		"aborted: master-timeout":        "aborted because the master could not complete the handover (master-timeout)",
-		"aborted: master-returned":       "aborted because the master responded again (master-returned)",
-		"aborted: removed":               "aborted because the master was removed from monitoring",
-		"aborted: reset":                 "aborted by SENTINEL RESET",
-		"refused: paused":                "refused because failovers were paused",
-		"refused: failover-min-interval": "refused because failover-min-interval had not elapsed",
-		"adopted: redirect":              "adopted because the monitored server was its replica",
-		"adopted: moved":                 "adopted because the master changed its address",
-		"adopted: foreign":               "adopted from a sentinel outside this sentinel cluster",
+		"done":                               "succeeded",
+		"timeout":                            "promotion succeeded but reconfiguring the replicas timed out",
+		"superseded":                         "superseded by a later failover",
+		"aborted: no-good-slave":             "aborted because no replica was eligible (no-good-slave)",
+		"aborted: slave-timeout":             "aborted because the replica did not catch up or become master in time (slave-timeout)",
+		"aborted: standby-behind":            "aborted before the standby site had caught up (standby-behind)",
+		"aborted: not-elected":               "aborted because too few sentinels voted for it, or a Redis Sentinel failed over first (not-elected)",
+		"aborted: master-timeout":            "aborted because the master could not complete the handover (master-timeout)",
+		"aborted: master-returned":           "aborted because the master responded again (master-returned)",
+		"aborted: removed":                   "aborted because the master was removed from monitoring",
+		"aborted: reset":                     "aborted by SENTINEL RESET",
+		"refused: paused":                    "refused because failovers were paused",
+		"refused: failover-min-interval":     "refused because failover-min-interval had not elapsed",
+		"refused: " + topology.UnfitOneVoter: "refused because fewer than two voters responded",
+		"adopted: redirect":                  "adopted because the monitored server was its replica",
+		"adopted: moved":                     "adopted because the master changed its address",
+		"adopted: foreign":                   "adopted from a sentinel outside this sentinel cluster",
 	}[outcome], outcome)
 }
 

@@ -61,6 +61,7 @@ var catalog = [...]KindInfo{
 	{KindClusterDown, Down, shared, "a Redis Cluster node replies `CLUSTERDOWN`, usually because it cannot reach a majority of the masters"},
 	{KindMigrationStalled, Down, 0, "a cutover or rollback of `vedette migrate` has stopped while neither side takes writes"},
 	{KindMasterDown, Down, 0, "the master is down"},
+	{KindDamagedFiles, Degraded, 0, "a server could not load its damaged data files, and waits for a full sync; afterwards a hint, until you delete them. Also a hint for an hour after a start with a truncated AOF"},
 	{KindStaleMaster, Degraded, 0, "the master restarted with older data than another server has, or is recorded to have"},
 	{KindAwaitingServer, Degraded, 0, "the sentinels wait for a server that may have newer data"},
 	{KindGuardWaiting, Degraded, 0, "a restarted master accepts no writes until a sentinel confirms its role"},
@@ -72,7 +73,9 @@ var catalog = [...]KindInfo{
 	{KindMasterUnseen, Degraded, 0, "the master responds to other sentinels, but not to this one"},
 	{KindNoConnections, Degraded, 0, "a server responds on existing connections, but accepts no new ones"},
 	{KindWrongServer, Degraded, 0, "a server's name or address leads new connections elsewhere"},
+	{KindSiteUnconfirmed, Down, 0, "after a cold start, the active site waits until a promotion of the standby site is ruled out"},
 	{KindWritesBlocked, Down, 0, "no-loss mode: writes are blocked because too few replicas are in sync"},
+	{KindDiskFull, Degraded, 0, "a server's disk has no room for more data; if too few have room, only reads and deletions work"},
 	{KindWritesFail, Degraded, 0, "the proxies' probes show that writes fail, or no application user may write"},
 	{KindMemoryFull, Degraded, 0, "`maxmemory` is reached and no key can be evicted, so writes fail; or a replica's limit is too low for the dataset"},
 	{KindDiskError, Degraded, 0, "a server cannot write its files"},
@@ -80,7 +83,7 @@ var catalog = [...]KindInfo{
 	{KindFewReplicas, Degraded, 0, "the master rejects writes because `min-replicas-to-write` is not met"},
 	{KindRefusals, Degraded, recurrence, "a process keeps refusing connections, TLS handshakes or commands; a hint if clients only probe"},
 	{KindNextStart, Degraded, outlook, "a running process would not start again: its binary, configuration, certificates or data files are unusable"},
-	{KindBusy, Degraded, 0, "a long-running script is blocking a server"},
+	{KindBusy, Degraded, 0, "a long-running script or command is blocking a server"},
 	{KindHandover, Degraded, 0, "a `FAILOVER` command is still in progress on a server"},
 	{KindClientPause, Degraded, 0, "`CLIENT PAUSE` is in effect"},
 	{KindDiskSlow, Degraded, slowness, "slow AOF writes or fsyncs delay clients"},
@@ -131,6 +134,7 @@ var catalog = [...]KindInfo{
 	{KindPassiveMode, Degraded, 0, "passive mode: Redis Sentinels control failovers"},
 	{KindPaused, Degraded, 0, "automatic failovers are paused"},
 	{KindVeto, Degraded, 0, "the `pre-failover-script` vetoed a failover"},
+	{KindQuarantine, Healthy, 0, "a request has blocked a server within the last hour, and its retries are or were refused"},
 	{KindMinInterval, Healthy, 0, "`failover-min-interval` delays the next failover"},
 	{KindSlotsOpen, Degraded, shared, "a slot migration is in progress or was interrupted"},
 	{KindViewsDiffer, Degraded, shared, "two Redis Cluster nodes disagree on the owner of a slot"},
@@ -153,6 +157,9 @@ var catalog = [...]KindInfo{
 	{KindDiverged, Degraded, 0, "a replica has diverged: it failed to apply replicated commands"},
 	{KindOneCopy, Degraded, 0, "`no-loss-prefer consistency`: the master is the only in-sync server, so new writes are on one disk"},
 	{KindNoSpareInSync, Degraded, 0, "no-loss mode: one more failure will block writes; a hint with two data servers and a witness"},
+	{KindUnparked, Degraded, outlook, "no-loss mode over Redis: a server started without being parked; a hint until each has been seen to start parked"},
+	{KindUnprotected, Degraded, outlook, "no-loss mode over Redis: there is no proxy, or one does not wait for a second copy; a hint lists clients that bypass the proxies"},
+	{KindNoMarkers, Degraded, 0, "no-loss mode over Redis: a proxy cannot subscribe to a member"},
 	{KindNotDurable, Degraded, 0, "no-loss mode: a setting such as `appendfsync no` has ended the power-failure guarantee; a hint if the servers never had it"},
 	{KindNotApplied, Degraded, 0, "the sentinels cannot apply a managed setting or user to a server"},
 	{KindDrift, Degraded, outlook, "a user or setting differs between the servers, so a failover would change what clients see; a hint if it is harmless"},
@@ -170,6 +177,7 @@ var catalog = [...]KindInfo{
 	{KindAuthFailures, Degraded, 0, "a server sees repeated authentication failures, possibly from a new replica; a hint if they are few, or come from an unknown host"},
 	{KindWritesToReplica, Degraded, recurrence, "clients write to a replica"},
 	{KindSlowReaders, Degraded, 0, "slow clients are disconnected for exceeding the output buffer limit"},
+	{KindHeavyClient, Degraded, 0, "one host has used up its share of `maxclients`; a hint names a client that uses up memory"},
 	{KindConnectionsRejected, Degraded, 0, "a server has rejected connections recently"},
 	{KindSignal, Degraded, recurrence, "a process keeps logging a warning or error; a hint for a single error in the last ten minutes"},
 	{KindMemorySoon, Degraded, outlook, "`maxmemory` will be reached, and no key can be evicted"},
@@ -212,6 +220,9 @@ var catalog = [...]KindInfo{
 	{KindRotation, Healthy, 0, "a password rotation is not finished"},
 	{KindNotSaved, Healthy, 0, "a server cannot save the managed settings and users, so they are applied again after each restart"},
 	{KindDriftUnchecked, Healthy, 0, "neither the sentinels nor the tool may read the servers' settings and users"},
+	{KindFailoverExposure, Healthy, outlook, "Redis servers replicate asynchronously, so a failover can lose acknowledged writes"},
+	{KindRestartExposure, Healthy, outlook, "a Redis master can restart with older data, and its replicas would copy that"},
+	{KindMixedSentinels, Healthy, outlook, "some sentinels are Redis Sentinels, and others are Vedette sentinels"},
 	{KindSinglePoint, Healthy, 0, "losing one host or zone would take the replica set down, or prevent failovers"},
 	{KindZoneUnused, Healthy, 0, "a zone setting names a zone that has no server"},
 	{KindFewSentinels, Healthy, shared, "there are fewer than three sentinels"},
@@ -247,10 +258,13 @@ const (
 	KindWritesFail           Kind = "writes-fail"
 	KindMemoryFull           Kind = "memory-full"
 	KindDiskError            Kind = "disk"
+	KindDamagedFiles         Kind = "damaged-files"
+	KindDiskFull             Kind = "disk-full"
 	KindFileLost             Kind = "file-lost"
 	KindFewReplicas          Kind = "few-replicas"
 	KindRefusals             Kind = "refusals"
 	KindNextStart            Kind = "next-start"
+	KindQuarantine           Kind = "quarantine"
 	KindBusy                 Kind = "busy"
 	KindHandover             Kind = "handover"
 	KindClientPause          Kind = "client-pause"
@@ -324,9 +338,13 @@ const (
 	KindDiverged             Kind = "differs"
 	KindOneCopy              Kind = "one-copy"
 	KindNoSpareInSync        Kind = "copies"
+	KindUnparked             Kind = "unparked"
+	KindUnprotected          Kind = "unprotected"
+	KindNoMarkers            Kind = "no-markers"
 	KindNotDurable           Kind = "not-durable"
 	KindNotApplied           Kind = "not-applied"
 	KindDrift                Kind = "drift"
+	KindSiteUnconfirmed      Kind = "site-unconfirmed"
 	KindSiteDown             Kind = "site-down"
 	KindStandbyLag           Kind = "standby-lag"
 	KindStandbySite          Kind = "standby-site"
@@ -340,6 +358,7 @@ const (
 	KindLinkBreaks           Kind = "link-breaks"
 	KindAuthFailures         Kind = "logins"
 	KindWritesToReplica      Kind = "misled"
+	KindHeavyClient          Kind = "heavy-client"
 	KindSlowReaders          Kind = "slow-readers"
 	KindConnectionsRejected  Kind = "rejected"
 	KindSignal               Kind = "signal"
@@ -383,6 +402,9 @@ const (
 	KindRotation             Kind = "rotation"
 	KindNotSaved             Kind = "not-saved"
 	KindDriftUnchecked       Kind = "drift-unchecked"
+	KindFailoverExposure     Kind = "failover-can-lose"
+	KindRestartExposure      Kind = "restart-can-lose"
+	KindMixedSentinels       Kind = "mixed-sentinels"
 	KindSinglePoint          Kind = "single-point"
 	KindZoneUnused           Kind = "zone-unused"
 	KindFewSentinels         Kind = "few-sentinels"

@@ -2,6 +2,7 @@ package diagnosis
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/vedette-ha/vedette/internal/text/human"
@@ -11,11 +12,19 @@ import (
 const maxLossesListed = 3 // data loss events listed in one finding
 
 // RescueAdvice says where lost writes may still be found.
-const RescueAdvice = "Vedette servers save a rescue file before discarding writes: look for dump.rdb.alone-* in the data directory of every server, including the replicas, and read it with vedette rdb json FILE."
+func RescueAdvice(overRedis bool) string {
+	if overRedis {
+		return "Redis servers keep no copy of the writes that they discard: only a backup or the application can restore them."
+	}
+	return "Vedette servers save a rescue file before discarding writes: look for dump.rdb.alone-* in the data directory of every server, including the replicas, and read it with vedette rdb json FILE."
+}
 
 // RecordLoss formats the data loss of any history record. A restore discards the later writes on
 // purpose, so its record counts none as lost, which does not mean that they still exist.
 func RecordLoss(outcome string, bytes int64) string {
+	if outcome == topology.Unparked {
+		return "which voids the no-loss guarantee"
+	}
 	if outcome == topology.Restored && bytes == 0 {
 		return "any later writes discarded"
 	}
@@ -39,6 +48,8 @@ func Rollback(outcome, server string) string {
 	switch outcome {
 	case topology.Restored:
 		return "An operator restored older data on " + server
+	case topology.Unparked:
+		return "The server " + server + " started without being parked"
 	case topology.Discarded:
 		return "The server " + server + " discarded data that the master lacks"
 	}
@@ -57,12 +68,21 @@ func (ck *checker) checkLosses() {
 	}
 	if len(measured) > 0 {
 		ck.report(KindWritesLost, "", "Writes were lost: "+listLosses(measured)+".").
-			advise(RescueAdvice+" Details", reads(ck.toolCommand("history")))
+			advise(RescueAdvice(ck.f.OverRedis)+" Details", reads(ck.toolCommand("history")))
 	}
 	if len(unknown) > 0 {
 		ck.report(KindLossUnknown, "", "Writes may have been lost "+listLosses(unknown)+".").impact("The amount is unknown.").
-			advise("If a server is still down, start it, so that the sentinels can compare its data. "+RescueAdvice+" Details", reads(ck.toolCommand("history")))
+			advise(ck.unknownLossAdvice()+" Details", reads(ck.toolCommand("history")))
 	}
+}
+
+func (ck *checker) unknownLossAdvice() string {
+	const compare = "If a server is still down, start it, so that the sentinels can compare its data. "
+	onlyRestarts := !slices.ContainsFunc(ck.f.Losses, func(r topology.Attempt) bool { return r.Outcome != topology.Restarted })
+	if ck.f.OverRedis && ck.f.Master.Info.Forgetful && onlyRestarts {
+		return "A graceful restart with persistence loses nothing, but the sentinels cannot verify that: with an AOF, and before version 7, Redis forgets its offset. Its log file shows how it stopped."
+	}
+	return compare + RescueAdvice(ck.f.OverRedis)
 }
 
 // lossContext returns the "when ..." clause that follows "Writes were lost".

@@ -20,7 +20,7 @@ func (ck *checker) checkMemory(s *topology.Server, subject string) {
 		ck.checkReplicaMaxmemory(s, subject, evicts)
 	case full && i.MemoryClients >= i.MemoryMax/4:
 		ck.report(KindMemoryFull, s.Addr, fmt.Sprintf("%s has reached maxmemory (%s), and the buffers of its clients take %s.", subject, human.Size(i.MemoryMax), human.Size(i.MemoryClients))).
-			impact("Writes fail with OOM.").advise("Disconnect the client with the largest tot-mem, or set maxmemory-clients. To find that client", query(s.Addr, "CLIENT LIST"))
+			impact("Writes fail with OOM.").advise("Disconnect the client with the largest tot-mem, or set fair-client-limits or maxmemory-clients. To find that client", query(s.Addr, "CLIENT LIST"))
 	case full:
 		reason := "maxmemory-policy " + i.Policy + " prevents eviction"
 		if i.Policy != "noeviction" {
@@ -53,6 +53,10 @@ type memoryBudget struct {
 	servers  []*topology.Server
 	safe     int64
 	smallest *topology.Server // nil if no server reports a limit
+
+	// The same for their disks.
+	disk         int64
+	smallestDisk *topology.Server
 }
 
 func budgetOf(servers ...*topology.Server) (b memoryBudget) {
@@ -65,7 +69,28 @@ func budgetOf(servers ...*topology.Server) (b memoryBudget) {
 	if safe, i := info.SafeMaxmemory(infos); i >= 0 {
 		b.safe, b.smallest = safe, b.servers[i]
 	}
+	if disk, i := info.DiskMaxmemory(infos); i >= 0 {
+		b.disk, b.smallestDisk = disk, b.servers[i]
+	}
 	return b
+}
+
+// advised returns the limit that fits both memory and disks, unless the data already exceeds the latter.
+func (b memoryBudget) advised(used int64) int64 {
+	if b.smallestDisk != nil && used <= b.disk {
+		return min(b.safe, b.disk)
+	}
+	return b.safe
+}
+
+// checkDisks hints that a disk would be full before the master m reaches its maxmemory.
+func (b memoryBudget) checkDisks(ck *checker, m *topology.Server, subject string) {
+	if b.smallestDisk == nil || m.Info.AOFSize == 0 || m.Info.MemoryMax <= 2*b.disk || ck.has(b.smallestDisk.Addr, KindDiskSoon, KindDiskFull) {
+		return
+	}
+	ck.report(KindDiskSoon, b.smallestDisk.Addr, fmt.Sprintf("%s has a maxmemory of %s, but the disk of %s suits a dataset of only %s.",
+		subject, human.Size(m.Info.MemoryMax), b.smallestDisk.Addr, human.Size(b.disk))).
+		impact("Writes can fail for lack of disk space before the limit is reached.").advise("Enlarge the disk, or lower maxmemory.").Health = Healthy
 }
 
 func megabytes(n int64) string { return fmt.Sprint(n>>20, "mb") }
@@ -88,6 +113,12 @@ func raiseMaxmemory(ck *checker, advice, addr string, needed int64) (string, com
 		if limit = b.safe; limit < needed+needed/8 {
 			return fmt.Sprintf("Delete keys, or add memory before you raise maxmemory: the %s of %s has only %s. To find large keys",
 				limitOwner(&b.smallest.Info), b.smallest.Addr, human.Size(b.smallest.Info.MemoryLimit())), query(addr, "--memkeys")
+		}
+	}
+	if b.smallestDisk != nil && limit > b.disk {
+		if limit = b.disk; limit < needed+needed/8 {
+			return fmt.Sprintf("Delete keys, or enlarge the disk of %s before you raise maxmemory: it suits a dataset of only %s. To find large keys",
+				b.smallestDisk.Addr, human.Size(b.disk)), query(addr, "--memkeys")
 		}
 	}
 	return advice, ck.raise(addr, "maxmemory", megabytes(limit))
@@ -129,13 +160,14 @@ func (b memoryBudget) check(ck *checker, m *topology.Server, subject string) {
 			f.impact(fmt.Sprintf("The sentinels set a limit once they reach all data servers (%d).", i.MaxmemoryAuto))
 		}
 	default:
+		b.checkDisks(ck, m, subject)
 		return
 	}
 	advice := "Add memory. Or, if writes may fail or keys be evicted at that size, set a limit that fits every server"
 	if i.MemoryCounted > b.safe {
 		advice = fmt.Sprintf("Add memory. Or delete keys until %s are in use instead of %s, and then set that limit", human.Size(b.safe), human.Size(i.MemoryCounted))
 	}
-	f.instruct(advice, ck.setCommand(m.Addr, "maxmemory", megabytes(b.safe)))
+	f.instruct(advice, ck.setCommand(m.Addr, "maxmemory", megabytes(b.advised(i.MemoryCounted))))
 }
 
 // fullest returns the running server that uses the largest fraction of its limit.

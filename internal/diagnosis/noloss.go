@@ -23,6 +23,15 @@ func (ck *checker) checkNoLoss() {
 		ck.report(KindSettingPending, "", text).advise("The setting takes effect automatically once this is resolved.")
 		return
 	}
+	if c != nil && ck.f.Voting != nil {
+		ck.checkVoting()
+		return
+	}
+	ck.checkInSyncSet(c)
+}
+
+// checkInSyncSet checks the no-loss mode of Vedette servers. c is nil if it is off.
+func (ck *checker) checkInSyncSet(c *topology.Copies) {
 	if c == nil || c.State == "safe" || c.State == "" {
 		for i := range ck.f.Replicas {
 			if r := &ck.f.Replicas[i]; r.Copy == topology.CopySlow && !ck.has(r.Addr, KindDiskSlow, KindDiskHung) {

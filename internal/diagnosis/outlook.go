@@ -82,6 +82,8 @@ func GuaranteeVerdict(f *topology.Set) Verdict {
 		return Verdict{Degraded, "Unknown", "these sentinels do not control no-loss mode"}
 	case c.State == "starting" || c.Pending:
 		return Verdict{Degraded, "No-loss mode is starting", mayLose}
+	case f.Voting != nil:
+		return votingGuarantee(f)
 	case c.OneCopy():
 		return Verdict{Degraded, "One copy", "new writes are only on the master's disk"}
 	case c.Prefer && c.Have < c.Need:

@@ -199,7 +199,7 @@ func (ck *checker) suppressedText() string {
 func (ck *checker) adviseSuppressed(found *Finding) *Finding {
 	switch ck.f.Held.Code {
 	case topology.Paused:
-		if ck.f.Master.RolledBack() {
+		if ck.f.Master.RolledBack() && ck.f.Voting == nil {
 			return found.instruct(ck.keepMasterAdvice()+" To keep the newer data of a replica", ck.toolCommand("resume"))
 		}
 		found.advise("To resume automatic failovers", repairs(ck.toolCommand("resume")))
@@ -250,6 +250,12 @@ func (ck *checker) checkCandidates() {
 // nothing to report.
 func (ck *checker) reportIneligible(r *topology.Server) *Finding {
 	switch r.Unfit {
+	case topology.UnfitNotMember, topology.UnfitNotVoter, topology.UnfitOneVoter: // see checkVoting
+		return nil
+	case "priority 0":
+		if v := ck.f.Voting; v != nil && !slices.Contains(v.Addrs(), r.Addr) {
+			return nil // no-loss mode over Redis requires it of further replicas
+		}
 	case "known by another address", "the master itself", "info too old", "no valid ping reply", "disconnected", "no Vedette", topology.UnfitZone:
 		if ck.f.Next != "" {
 			return nil // the reason is transient or harmless, and another replica can be promoted

@@ -49,18 +49,9 @@ func (ck *checker) checkInfo(s *topology.Server, subject string) {
 		ck.reportDiskFault(s, subject)
 	}
 	ck.checkFiles(s.Addr, subject, i.FileFaults, i.SaveFailed)
+	ck.checkDamagedFiles(s, subject)
 	if i.ClientsMax > 0 && float64(i.Clients) >= nearLimitRatio*float64(i.ClientsMax) {
-		f := ck.report(KindClientsFull, s.Addr, fmt.Sprintf("%s has %d clients, and maxclients is %d.", subject, i.Clients, i.ClientsMax))
-		raise := ck.raise(s.Addr, "maxclients", fmt.Sprint(max(100, 2*i.ClientsMax, 2*i.Clients)))
-		if text := topClientText(i); text != "" {
-			f.Cause += " " + text
-			f.cite(fmt.Sprintf("%s has %d connections, of which %d are idle", i.TopClient.Host, i.TopClient.Connections, i.TopClient.Idle)).
-				impact("Connections over the limit are rejected.").advise("Restart or fix that client, which seems to leak connections. Meanwhile, raise the limit", raise)
-		} else if f.impact("Connections over the limit are rejected, including the sentinels'."); i.Clients < i.ClientsMax || i.ReportsSignals {
-			f.advise("Check clients for connection leaks. Meanwhile, raise the limit", raise)
-		} else {
-			f.advise("This tool cannot connect either. Run ss -tn on that host to find clients with many connections, and stop one of them. Then raise the limit", raise)
-		}
+		ck.reportClientsFull(s, subject)
 	}
 	if i.FailoverStage() != "" {
 		ck.report(KindHandover, s.Addr, fmt.Sprintf("%s is executing a FAILOVER command: %s.", subject, i.FailoverStage())).impact("Writes are blocked.").
@@ -208,6 +199,8 @@ func (ck *checker) checkDiskSpace(s *topology.Server, subject string) {
 	i := &s.Info
 	switch {
 	case i.SaveFailed != "": // covered by reportDiskFault
+	case i.DiskRoom == info.RoomNone:
+		ck.reportNoRoom(KindDiskFull, s, subject)
 	case s.Trend.DiskFullIn > 0 && i.DiskFree >= info.MinDiskFree:
 		ck.report(KindDiskSoon, s.Addr, fmt.Sprintf("The disk of %s will be full in %s at the current rate (%s free).", human.LowerFirst(subject), human.Duration(s.Trend.DiskFullIn), human.Size(i.DiskFree))).
 			impact("It will then be unable to save its data, and may reject writes.").advise("Free disk space.")
@@ -312,6 +305,7 @@ func (ck *checker) checkReplication(s *topology.Server, subject string) {
 	link, listed := m.Info.ReplicaLinks[s.Addr]
 	lag := m.Info.MasterOffset - link.Offset
 	switch {
+	case s.Parked(): // by a running failover
 	case s.MovedTo != "":
 		f := ck.report(KindOtherSet, s.Addr, fmt.Sprintf("%s replicates from %s, the master of another replica set, %s.", subject, s.Follows, s.MovedTo)).
 			impact(fmt.Sprintf("It no longer has the data of %s and cannot be promoted.", ck.f.Name))

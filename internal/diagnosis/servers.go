@@ -23,7 +23,13 @@ func (ck *checker) checkAvailability(s *topology.Server, subject string) *Findin
 	if f := ck.checkDeployment(s, subject); f != nil {
 		return f
 	}
+	if s.Info.Damage != "" && s.Up && s.Silent < topology.UnresponsiveAfter {
+		return ck.reportDamage(s, subject)
+	}
 	if f := ck.checkVerdict(s, subject); f != nil {
+		return f
+	}
+	if f := ck.checkStuck(s, subject); f != nil {
 		return f
 	}
 	if f := ck.checkErrors(s, subject); f != nil {
@@ -204,12 +210,14 @@ func (ck *checker) checkRole(s *topology.Server, subject string) *Finding {
 	case s.Raised > 0:
 		return ck.report(KindManuallyPromoted, s.Addr, fmt.Sprintf("%s was promoted manually. It will be demoted in %s, and writes made to it will be lost.", subject, human.Duration(s.Raised))).
 			instruct("To make it the master of the replica set", ck.toolCommand("failover", "--to", s.Addr))
-	case s.Trouble == "empty":
+	case s.Trouble == "empty" && ck.f.Voting == nil:
 		return ck.report(KindEmptyRestart, s.Addr, subject+" restarted with an empty dataset.").advise("Start any server that still has the data. " + ck.keepMasterAdvice())
-	case s.Trouble == "stale":
+	case s.Trouble == "stale" && ck.f.Voting == nil:
 		return ck.report(KindStaleMaster, s.Addr, subject+" restarted with older data than the replica set had.").advise("Start any server that has newer data. " + ck.keepMasterAdvice())
 	case s.Addr == ck.f.Master.Addr && s.OutsideInSyncSet():
 		return ck.report(KindMasterDown, s.Addr, subject+" responds, but may have lost acknowledged writes in a restart.").advise("Start any server that is still down.")
+	case s.Parked(), s.Down && s.Addr == ck.f.Master.Addr && ck.f.Voting != nil:
+		return ck.checkParked(s, subject)
 	case s.Trouble == "wrong_role" && s.Info.SaveFailed == "nodes.conf": // it cannot persist a role change
 		return ck.reportDiskFault(s, subject)
 	case s.Trouble == "wrong_role":
@@ -259,6 +267,9 @@ func hasDiskSpace(s *topology.Server) bool { return s.Info.DiskFree > 2*s.Info.M
 
 // reportDiskFault reports a server that cannot write its RDB file, AOF or nodes.conf.
 func (ck *checker) reportDiskFault(s *topology.Server, subject string) *Finding {
+	if s.Info.DiskRoom == info.RoomNone {
+		return ck.reportNoRoom(KindDiskError, s, subject)
+	}
 	file := s.Info.SaveFailed
 	if file == "" {
 		file = "files"

@@ -37,6 +37,9 @@ func (ck *checker) checkReplicaSet() {
 	switch {
 	case faulty && m.Down:
 		ck.explainMasterDown(found)
+		if m.Stuck != nil && found.hasFault(KindBusy) && ck.f.Running == nil && ck.f.Undecided.Code == "" {
+			ck.adviseStuck(found, m)
+		}
 	case !faulty && (m.Up || m.Asked && m.Refusal == ""):
 		ck.checkInfo(m, subject)
 	}
@@ -59,6 +62,7 @@ func (ck *checker) checkReplicaSet() {
 	if partitioned {
 		return
 	}
+	ck.checkQuarantine()
 	ck.checkHosts()
 	ck.checkReplicaAddresses()
 	ck.checkNetwork()
@@ -182,6 +186,8 @@ func (ck *checker) explainMasterDown(found *Finding) {
 	alive := ck.peersSeeingMaster()
 	switch {
 	case found.Is(KindWrongPort):
+	case found.Is(KindDamagedFiles) && !ck.hasIntactServer():
+		found.impact("No server with intact files is reachable, so none can be promoted.")
 	case found.Is(KindUnresolved) && f.Held.Code == topology.Rejected:
 		found.impact("This sentinel starts no failover: without an address it cannot tell whether the master is down.")
 	case f.Held.Code == topology.Rejected || f.Held.Code == topology.NeverReached && !found.Is(KindMasterDown):
@@ -201,6 +207,8 @@ func (ck *checker) explainMasterDown(found *Finding) {
 		found.instruct(advice+". If the address is wrong, correct it on each sentinel", ck.remonitorCommands()...)
 	case f.Undecided.Code != "":
 		ck.adviseNoQuorum(found.impact("Failover is not possible: " + ck.noQuorumText())).Code = NoQuorum
+	case f.Voting != nil && f.Next == "" && len(f.Voting.Voters()) < 2 && f.Votes >= f.Quorum && m.Trouble != string(topology.TroubleDisk):
+		ck.explainNoVoters(found)
 	case f.Held.Code != "":
 		if found.impact("Failover has not started: " + ck.suppressedText() + "."); refused && f.Held.Code == topology.NeverReached { // so the network works
 			found.instruct("Start it. If the address is wrong, monitor the correct one", ck.remonitorCommands()...)
@@ -259,7 +267,7 @@ func (ck *checker) explainNoCandidate(found *Finding) {
 	if ck.f.Copies.OneCopy() {
 		found.impact("The latest writes have only one copy, so the sentinels wait for the server that has it.")
 	}
-	if !ck.f.Careless {
+	if !ck.f.Careless || (ck.f.Voting != nil && ck.f.Master.Up) {
 		return
 	}
 	if ck.f.CarelessIn > 0 {

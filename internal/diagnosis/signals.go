@@ -9,6 +9,7 @@ import (
 
 	"github.com/vedette-ha/vedette/internal/info"
 	"github.com/vedette-ha/vedette/internal/proxymsg"
+	"github.com/vedette-ha/vedette/internal/quarantine"
 	"github.com/vedette-ha/vedette/internal/text/human"
 	"github.com/vedette-ha/vedette/internal/text/plural"
 	"github.com/vedette-ha/vedette/internal/text/shellquote"
@@ -103,6 +104,7 @@ func (ck *checker) reportSignal(r *topology.Report, s *info.Signal) (f *Finding)
 			advise("Correct the client, or the setting that the error names.")
 		ck.explainSignal(f, r, s, subject)
 		ck.explainWorkload(f, r, s, subject)
+		ck.explainDatasetShare(f, r, s, subject)
 	default:
 		verb := " keeps logging: "
 		if !s.Persistent {
@@ -117,7 +119,7 @@ func (ck *checker) reportSignal(r *topology.Report, s *info.Signal) (f *Finding)
 	if r.Local && s.Persistent && s.Class != info.SignalProbe && s.Class != info.SignalStart {
 		f.AffectsClients = true
 	}
-	if isHint(r, s) {
+	if isHint(r, s) || s.Name == quarantine.ErrorPrefix { // that refusal protects the set
 		f.Health = Healthy
 	}
 	return f
@@ -254,7 +256,7 @@ func (ck *checker) explainSignal(f *Finding, r *topology.Report, s *info.Signal,
 	case info.SignalOutputBuffer, info.SignalQueryBuffer, info.SignalEvicted:
 		setting, class, _ := strings.Cut(s.Text, " ")
 		f.Cause = fmt.Sprintf("%s keeps disconnecting %s for exceeding %s.", subject, client, s.Text)
-		f.advise("Make the client send smaller requests and read its replies, or raise the limit. To see it", query(r.Addr, "CONFIG GET "+shellquote.Quote(setting)))
+		f.advise(limitRemedy(r, s, setting))
 		if s.Name == info.SignalOutputBuffer {
 			f.reclassify(KindSlowReaders)
 			f.instruct("The client reads too slowly, or its replies are too large. Raise the output buffer limit"+ifLower, ck.setCommand(r.Addr, setting, class+" 512mb 256mb 60"))
@@ -296,6 +298,16 @@ func (ck *checker) explainWorkload(f *Finding, r *topology.Report, s *info.Signa
 		case s.Class == info.SignalRefusal:
 			f.advise("Create it again, or restore a backup. To see what was removed, and by whom", query(r.Addr, "INFO changes"))
 		}
+	case info.SignalClientMemory:
+		f.reclassify(KindHeavyClient)
+		f.Cause = fmt.Sprintf("%s is short of memory for clients because of %s: %s.", subject, client, s.Text)
+		f.impact("That client is slowed down, and disconnected if that is not enough.").
+			advise(memoryRemedy(s)+". To see the memory of each connection (tot-mem)", query(ck.serverOf(r), "CLIENT LIST"))
+	case info.SignalClientConnections:
+		f.reclassify(KindHeavyClient)
+		f.Cause = fmt.Sprintf("%s refuses further connections from %s: %s.", subject, client, s.Text)
+		f.impact("Other hosts can still connect.").
+			advise("Restart or fix that client, which seems to leak connections. If it needs them all, raise maxclients. To list them", query(ck.serverOf(r), "CLIENT LIST"))
 	case info.SignalIdleTimeout:
 		f.Cause = fmt.Sprintf("%s keeps closing connections of %s after a short pause, because of %s.", subject, client, s.Text)
 		f.advise("Allow longer pauses", ck.raise(r.Addr, "timeout", "300"))
@@ -317,6 +329,14 @@ func (ck *checker) explainWorkload(f *Finding, r *topology.Report, s *info.Signa
 		f.Cause, f.AffectsClients = subject+" keeps evicting keys to stay within maxmemory, and most lookups miss.", !ck.f.Config.Roster.Cache
 		f.advise(raiseMaxmemory(ck, "If the keys in use do not fit, raise the limit", r.Addr, max(i.MemoryMax, i.Memory)))
 	}
+}
+
+// serverOf returns the address of the data server that has the clients of the process r.
+func (ck *checker) serverOf(r *topology.Report) string {
+	if r.Role == topology.RoleServer {
+		return r.Addr
+	}
+	return ck.f.Master.Addr
 }
 
 func evidenceOf(r *topology.Report, s *info.Signal) string {

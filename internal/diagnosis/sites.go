@@ -15,6 +15,10 @@ const maxStandbyLag = 10 * time.Second
 // checkSites checks the standby site of distant-zones.
 func checkSites(ck *checker) {
 	f := ck.f
+	if f.ColdStart != nil && f.Undecided.Code != topology.Standby {
+		ck.reportColdStart()
+		return
+	}
 	if f.Zones.Distant == "" || f.Running != nil || f.Undecided.Code == topology.Standby {
 		return
 	} else if f.Master.Down {
@@ -42,6 +46,25 @@ func checkSites(ck *checker) {
 		ck.report(KindStandbySite, "", fmt.Sprintf("The standby site needs %d servers, and has %d.", c.Need, standbys)).
 			impact("A planned switch would be refused.").advise("Add a server there, and check distant-zones and availability-zone.")
 	}
+}
+
+// reportColdStart explains the wait of confirm-cold-start.
+func (ck *checker) reportColdStart() {
+	c := ck.f.ColdStart
+	if c.Promoted != "" {
+		ck.report(KindSiteUnconfirmed, "", "The standby site was promoted while this site was down: "+c.Promoted+" knows a later term.").
+			impact("This site serves no clients, and becomes the standby once the sentinels of both sites reach each other.").
+			advise("Check the link between the sentinels of the two sites.")
+		return
+	}
+	awaited := "a server of the standby site"
+	if len(c.Awaited) > 0 {
+		awaited = human.List(c.Awaited)
+	}
+	ck.report(KindSiteUnconfirmed, "", "All servers of the active site have restarted, and the standby site may have been promoted meanwhile.").
+		impact("No server becomes master until the sentinels hear from "+awaited+", or from every sentinel.").
+		instruct("Restore the link between the sites, or start those hosts. Only if you are sure that the standby site was not promoted",
+			ck.toolCommand("resume", "--standby-not-promoted"))
 }
 
 // localReplicas returns the replicas that are not distant standbys.

@@ -67,7 +67,7 @@ func connectivityAdvice(errText string) string {
 }
 
 // renewalHint follows advice to replace a certificate.
-const renewalHint = " For a deployment made by vedette init, run vedette init --renew and install the new bundles."
+const renewalHint = " For a deployment made by vedette init, run vedette apply --renew; without ssh, run vedette init --renew and install the new bundles."
 
 // certificateAdvice returns the remedy if errText is a certificate error of this tool's connection, or "".
 func certificateAdvice(errText string) string {

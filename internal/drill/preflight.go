@@ -39,6 +39,7 @@ type Facts struct {
 	OnMasterHost bool     // the drill runs on the master's host
 	Evicts       bool     // the master is near maxmemory and may evict probe keys
 	NoLoss       bool     // no-loss mode is in effect
+	OverRedis    bool     // that mode is enabled over Redis servers, where it covers only the clients of a proxy
 	NeedsAll     bool     // no-loss mode blocks writes if any server fails
 	Proxy        ProxyChoice
 }
@@ -89,6 +90,9 @@ func Preflight(s Scenario, name string, p *admin.Snapshot, f Facts, caps Capabil
 	plan.checkReplicas(m)
 	plan.checkMaster(s, m, f, caps)
 	plan.checkProxy(f.Proxy)
+	if f.OverRedis && !f.Proxy.Usable() {
+		plan.add(Warning, "Select one with --proxy HOST:PORT.", "The drill cannot verify no-loss mode: over Redis servers it covers only the clients of a proxy.")
+	}
 	if s.StopsProcess && caps.HealText == "" && !caps.Restarts {
 		p := Check{Grade: Warning, Text: fmt.Sprintf("No restart method is configured. When prompted, you have %v to restart each stopped process.", caps.RestartTimeout),
 			Advice: "Give --exec-heal, or --restarts if a service manager does it."}
@@ -217,9 +221,9 @@ func (p *Plan) checkMaster(s Scenario, m *admin.Master, f Facts, caps Capabiliti
 			Advice: "Use freeze-master instead, which lasts long enough for a failover."})
 	}
 	// Vedette's replica guard refuses to sync from a master that restarted with stale data. Redis and
-	// Valkey replicas lack this protection.
+	// Valkey replicas lack this protection, but in no-loss mode their master restarts parked.
 	unguarded := slices.ContainsFunc(m.Replicas, func(r admin.Replica) bool { return r.Guard != "on" })
-	if s.Name == "kill-master" && caps.FaultText != "" && !f.AOFEnabled && unguarded {
+	if s.Name == "kill-master" && caps.FaultText != "" && !f.AOFEnabled && unguarded && !f.OverRedis {
 		p.add(Warning, fmt.Sprintf("Make sure that nothing restarts it within %v.", m.DownAfter),
 			"%s has no append-only file. If it restarts before the failover, replicas without Vedette's replica guard may sync its stale or empty dataset.", m.Addr)
 	}
@@ -259,8 +263,9 @@ func MergePlans(scenarios []Scenario, plans []Plan) Plan {
 }
 
 const (
-	noImpact      = "Clients of the master are not affected."
-	blockedWrites = "Writes stop until the failed server is back in sync: no-loss mode has no replica to spare."
+	noImpact          = "Clients of the master are not affected."
+	directConnections = "Direct connections have no such guarantee."
+	blockedWrites     = "Writes stop until the failed server is back in sync: no-loss mode has no replica to spare."
 )
 
 // describeImpact fills in p.Will and p.Cost.
@@ -316,6 +321,8 @@ func (p *Plan) describeImpact(s Scenario, name string, m *admin.Master, snap *ad
 // expectedLoss describes which acknowledged writes the scenario may lose.
 func expectedLoss(s Scenario, m *admin.Master, f Facts, caps Capabilities) string {
 	switch {
+	case f.NoLoss && f.OverRedis:
+		return "Behind a proxy, no acknowledged write should be lost: no-loss mode is in effect. " + directConnections
 	case f.NoLoss:
 		return "No acknowledged write should be lost: no-loss mode is in effect."
 	case caps.FaultText != "":

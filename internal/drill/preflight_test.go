@@ -43,6 +43,7 @@ func TestPreflight(t *testing.T) {
 		{"unreachable registered proxy", "switchover", func(_ *admin.Snapshot, f *Facts, _ *Capabilities) {
 			f.Proxy = ProxyChoice{Addr: "p:1", Err: errors.New("refused")}
 		}, Warning, "p:1 cannot be used"},
+		{"no-loss mode over Redis without a proxy", "switchover", func(_ *admin.Snapshot, f *Facts, _ *Capabilities) { f.OverRedis = true }, Warning, "cannot verify no-loss mode"},
 		{"no fault hook", "partition-master", func(*admin.Snapshot, *Facts, *Capabilities) {}, Halt, "needs external commands"},
 		{"no other shard", "move-slots", func(*admin.Snapshot, *Facts, *Capabilities) {}, Halt, "is not in a cluster"},
 		{"another shard", "move-slots", func(_ *admin.Snapshot, _ *Facts, m *Capabilities) { m.Neighbor = "10.0.1.1:6379" }, Good, "could take over"},

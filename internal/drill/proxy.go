@@ -41,8 +41,14 @@ func (c *Clients) evaluate(o Objectives) (problems []string) {
 	if p.Duplicates > 0 {
 		add("%s executed twice.", plural.CountForm(p.Duplicates, "write was", "writes were"))
 	}
-	if p.Writes.Lost > o.MaxLost {
-		add("%s lost; the objective is %d.", plural.CountForm(p.Writes.Lost, "acknowledged write is", "acknowledged writes are"), o.MaxLost)
+	lost := plural.CountForm(p.Writes.Lost, "acknowledged write is", "acknowledged writes are")
+	switch {
+	case o.ProxyNoLoss && p.Writes.Lost > 0:
+		add("%s lost, although no-loss mode is in effect.", lost)
+	case o.ProxyNoLoss && p.Writes.Checked == 0 && p.Writes.Error == "":
+		add("no write was acknowledged, so no-loss mode is not verified.")
+	case p.Writes.Lost > o.MaxLost:
+		add("%s lost; the objective is %d.", lost, o.MaxLost)
 	}
 	if p.Writes.Error != "" {
 		add("the writes could not be verified: %s.", p.Writes.Error)
@@ -56,6 +62,23 @@ func (r *Round) TotalWrites() (checked, lost int) {
 		checked, lost = r.Clients.Proxy.Writes.Checked, r.Clients.Proxy.Writes.Lost
 	}
 	return checked + r.Writes.Checked, lost + r.Writes.Lost
+}
+
+// VerifiedWrites returns the number of writes behind the proxy with which the rounds have verified no-loss mode over
+// Redis. It is 0 unless all rounds have.
+func (r *Report) VerifiedWrites() (n int) {
+	for i := range r.Rounds {
+		round := &r.Rounds[i]
+		if !round.Objectives.ProxyNoLoss || round.Clients == nil || round.Failure != "" {
+			return 0
+		}
+		w := round.Clients.Proxy.Writes
+		if w.Checked == 0 || w.Lost > 0 || w.Error != "" {
+			return 0
+		}
+		n += w.Checked
+	}
+	return n
 }
 
 // ProxyChoice is the result of looking for a proxy. It is zero if there is none.

@@ -44,6 +44,11 @@ type Objectives struct {
 	// ClientTimeout is the applications' timeout, or 0. It is a criterion only if it is required.
 	ClientTimeout         Millis `json:"client_timeout_ms,omitempty"`
 	ClientTimeoutRequired bool   `json:"client_timeout_required,omitempty"`
+	// ProxyNoLoss is set if the round verifies no-loss mode over Redis. No write behind the proxy may then be lost,
+	// whatever MaxLost is.
+	ProxyNoLoss bool `json:"proxy_no_loss,omitempty"`
+	// IgnoresDirectLoss exempts the Sentinel-aware clients, which that mode does not cover, from MaxLost.
+	IgnoresDirectLoss bool `json:"ignores_direct_loss,omitempty"`
 }
 
 // Default outage budgets for hosts that are not overloaded. The failover budgets are added to
@@ -250,7 +255,7 @@ func (r *Round) evaluate(interrupted bool) []string {
 	if p := r.Pause; p != nil && p.Required && p.Exceeded {
 		problems = append(problems, p.Words())
 	}
-	if r.Writes.Lost > o.MaxLost {
+	if r.LostTooMany() {
 		problems = append(problems, fmt.Sprintf("%s lost; the objective is %d.", plural.CountForm(r.Writes.Lost, "acknowledged write is", "acknowledged writes are"), o.MaxLost))
 	}
 	if r.Writes.Error != "" {
@@ -260,6 +265,11 @@ func (r *Round) evaluate(interrupted bool) []string {
 		problems = append(problems, r.Clients.evaluate(o)...)
 	}
 	return problems
+}
+
+// LostTooMany reports whether the Sentinel-aware clients have lost more writes than the objectives allow.
+func (r *Round) LostTooMany() bool {
+	return r.Writes.Lost > r.Objectives.MaxLost && !r.Objectives.IgnoresDirectLoss
 }
 
 // switches returns the highest number of +switch-master events from any one sentinel.

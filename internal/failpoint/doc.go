@@ -48,6 +48,13 @@ const (
 	// master.
 	ForgetPromise Bug = "forget-promise"
 
+	// Seeded bugs of no-loss mode over Redis servers.
+	NoParking       Bug = "no-parking"       // a failover compares the offsets of servers that still replicate or accept writes
+	LowestOffset    Bug = "lowest-offset"    // a failover promotes the voter with the lowest offset
+	OneVoter        Bug = "one-voter"        // a failover proceeds with one voter
+	RestartedVoter  Bug = "restarted-voter"  // every member votes, even one that has restarted or not caught up
+	UnconfirmedLink Bug = "unconfirmed-link" // a role change uses a connection that Raft has not confirmed
+
 	EarlyVote  Bug = "early-vote"  // a master sends its vote before persisting it
 	SecondVote Bug = "second-vote" // a master votes twice in an epoch
 	OldClaim   Bug = "old-claim"   // an older claim to a slot wins
@@ -114,4 +121,8 @@ const (
 	OldConnectionNotClosed Bug = "old-connection-not-closed" // a resumed session's previous connection stays open
 	GenerationNotChecked   Bug = "generation-not-checked"    // a delayed PROXY.ATTACH takes the session from a newer connection
 	TrimWhenSent           Bug = "trim-when-sent"            // replies are dropped before the proxy acknowledges them
+
+	UnmarkedReply     Bug = "unmarked-reply"     // over Redis, a proxy releases a reply without its marker
+	OwnMarker         Bug = "own-marker"         // over Redis, a marker counts although the master itself has delivered it
+	UnconfirmedMaster Bug = "unconfirmed-master" // a proxy uses a restarted Redis master that the sentinels have not confirmed
 )

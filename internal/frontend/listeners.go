@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -25,6 +26,7 @@ import (
 type ListenConfig struct {
 	Port, TLSPort  int      // 0 disables; if equal, the port accepts both protocols
 	Bind           []string // a leading '-' marks an address as optional
+	Ahead          []string // further addresses, which the host may not have yet
 	Backlog        int
 	UnixSocket     string // path; empty disables
 	UnixSocketPerm os.FileMode
@@ -159,11 +161,13 @@ func (l *Listeners) listen(ctx context.Context, cfg ListenConfig) (fresh []portL
 
 // ListenOn opens port on each bind address of cfg. The caller owns the listeners.
 func (l *Listeners) ListenOn(ctx context.Context, cfg ListenConfig, port int) (lns []net.Listener, err error) {
-	listen := l.Listen
-	if listen == nil {
-		listen = netpoll.ListenTCP
-	}
-	for _, addr := range cfg.Bind {
+	for i, addr := range slices.Concat(cfg.Bind, cfg.Ahead) {
+		listen := l.Listen
+		if listen == nil && i < len(cfg.Bind) {
+			listen = netpoll.ListenTCP
+		} else if listen == nil {
+			listen = netpoll.ListenAhead
+		}
 		addr, optional := strings.CutPrefix(addr, "-")
 		ln, err := l.Reuse(fmt.Sprintf("%s:%d", addr, port), func() (net.Listener, error) {
 			return listen(ctx, strings.TrimSuffix(addr, "*"), port, cfg.Backlog) // "*" and "::*" are the wildcard addresses

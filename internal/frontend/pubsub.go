@@ -213,6 +213,12 @@ type Message struct {
 
 // Write encodes m as a push message.
 func (m *Message) Write(o *resp.Writer) {
+	m.WriteHeader(o)
+	o.Bulk(m.Text)
+}
+
+// WriteHeader encodes what precedes the bulk string of m.Text.
+func (m *Message) WriteHeader(o *resp.Writer) {
 	_, _, word := m.topic.pushTypes()
 	if m.topic == Patterns {
 		o.Push(4)
@@ -223,7 +229,6 @@ func (m *Message) Write(o *resp.Writer) {
 		o.BulkString(word)
 	}
 	o.Bulk(m.Channel)
-	o.Bulk(m.Text)
 }
 
 // Publish delivers a message to the channel's subscribers, and once per matching pattern subscription.

@@ -67,15 +67,31 @@ func (q *UnauthQueue[S]) oldest() *unauthEntry[S] {
 	return nil
 }
 
-// MakeRoom reports whether another client can be accepted, evicting unauthenticated clients as needed.
-// evict must close the session unless it has just authenticated, and dequeue it in either case. open
-// returns the current number of sessions.
-func (q *UnauthQueue[S]) MakeRoom(open func() int, maxClients int, now time.Duration, evict func(S)) bool {
+// Len returns the number of queued sessions.
+func (q *UnauthQueue[S]) Len() int { return q.queue.Len() }
+
+// Oldest returns the session that [UnauthQueue.MakeRoom] would evict next.
+func (q *UnauthQueue[S]) Oldest() (s S, ok bool) {
+	if p := q.oldest(); p != nil {
+		return p.session, true
+	}
+	return s, false
+}
+
+// Trim evicts the oldest session if too many are unauthenticated. evict is as for [UnauthQueue.MakeRoom].
+func (q *UnauthQueue[S]) Trim(maxClients int, now time.Duration, evict func(S)) {
 	if q.queue.Len() > maxClients/unauthDivisor {
 		if p := q.oldest(); p != nil && now-p.since > authGracePeriod {
 			evict(p.session)
 		}
 	}
+}
+
+// MakeRoom reports whether another client can be accepted, evicting unauthenticated clients as needed.
+// evict must close the session unless it has just authenticated, and dequeue it in either case. open
+// returns the current number of sessions.
+func (q *UnauthQueue[S]) MakeRoom(open func() int, maxClients int, now time.Duration, evict func(S)) bool {
+	q.Trim(maxClients, now, evict)
 	for open() >= maxClients {
 		p := q.oldest()
 		if p == nil {

@@ -15,6 +15,9 @@ import "time"
 const (
 	// Request is the PING message that subscribes to heartbeats.
 	Request = "__vedette__:heartbeats"
+	// RestartOrder begins the line with which a subscriber makes the server restart. The ID of the request that must
+	// still be running follows. The subscriber needs the permission for REPLICAOF or SLAVEOF.
+	RestartOrder = "restart "
 	// Interval is the time between heartbeats.
 	Interval = 100 * time.Millisecond
 	// SilentAfter is how long a [Listener] waits for a heartbeat before it reports [Silent] and opens

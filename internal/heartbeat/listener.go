@@ -69,6 +69,8 @@ type Listener struct {
 	// Report is called on Run's goroutine for every heartbeat, once when they stop, and for every failed
 	// connection. It must not block for long.
 	Report func(Report)
+	// Order, if set, returns the line to send with the next acknowledgement, or "". Any goroutine may call it.
+	Order func() string
 }
 
 // Run listens until ctx is done. It keeps a silent connection open until another delivers a heartbeat.
@@ -233,10 +235,17 @@ func (s *subscription) receive(ctx context.Context, c *conn) {
 	_ = server.NetConn().SetDeadline(time.Time{})
 	for err == nil {
 		send(beat, nil)
-		_, _ = server.NetConn().Write([]byte{'\n'}) // the next read reports a failure
+		_, _ = server.NetConn().Write(s.acknowledgement()) // the next read reports a failure
 		beat, err = parse(server.Receive(context.Background()))
 	}
 	send(beat, err)
+}
+
+func (l Listener) acknowledgement() []byte {
+	if l.Order == nil {
+		return []byte{'\n'}
+	}
+	return []byte(l.Order() + "\n")
 }
 
 // subscribe connects and returns the first heartbeat. It pipelines AUTH and the request, which is the

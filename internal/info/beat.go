@@ -22,6 +22,8 @@ type Beat struct {
 	// is executing or has just executed. If the loop is blocked on the disk, DiskWait grows with Busy.
 	Busy    time.Duration `json:",omitzero"`
 	Command string        `json:",omitzero"`
+	// Request names the client's request that has been running for 200 ms or more.
+	Request RunningRequest `json:",omitzero"`
 	// MayPause is how long heartbeats may stop after this one although the server is healthy, because it
 	// is working on a large value or a long command. See package rope for the cause.
 	MayPause time.Duration `json:",omitzero"`
@@ -123,6 +125,7 @@ func (b Beat) Append(out []byte) []byte {
 	number("offset", b.Offset)
 	number("busy_usec", b.Busy.Microseconds())
 	text("command", b.Command)
+	b.Request.appendFields(text)
 	number("may_pause_usec", b.MayPause.Microseconds())
 	number("disk_wait_usec", b.DiskWait.Microseconds())
 	number("replica_wait_usec", b.ReplicaWait.Microseconds())
@@ -155,7 +158,7 @@ func ParseBeat(line string) (Beat, error) {
 		DiskWait: micros(p["disk_wait_usec"]), ReplicaWait: micros(p["replica_wait_usec"]),
 		Awaits: Acks(text("awaits")), Syncs: Acks(text("syncs")), WriteFault: WriteFault(text("write_fault")),
 		Master: text("master"), MasterSilence: micros(p["master_silence_usec"]), MasterBeats: p["master_beats"] == "1",
-		LinkStall: micros(p["link_stall_usec"]),
+		LinkStall: micros(p["link_stall_usec"]), Request: parseRunningRequest(text),
 	}
 	if b.RunID == "" {
 		return Beat{}, ErrBadBeat

@@ -88,6 +88,7 @@ type Server struct {
 	Discarded      lineage.Dataset `json:"-"`         // history of the dataset that a recent full sync replaced
 	Demoted        lineage.Dataset `json:"-"`         // replication history at the last demotion
 	Guard          lineage.Guard   // protection against data loss on master restart; empty if not reported
+	Quarantine     string          `json:"-"` // identifies the list of refused requests; empty if the server supports none
 	LastStop       lineage.Stop    `json:"-"` // how the previous process ended
 	LastRunID      string          `json:"-"` // run ID of the previous process, if it stopped gracefully
 
@@ -102,9 +103,22 @@ type Server struct {
 	// WasDurable is set if the server has run in that mode without such a setting.
 	VolatileSetting string `json:",omitzero"`
 	WasDurable      bool   `json:",omitzero"`
+	NoPersistence   bool   `json:",omitzero"` // in that mode, it has neither the AOF nor save points
 	DiskFree        int64  // free bytes in dir, at least 1; 0 if not reported
 	AOFSize         int64  `json:",omitzero"`   // aof_current_size
 	DelayedFsyncs   int64  `json:"SlowFlushes"` // aof_delayed_fsync
+
+	Cache bool `json:",omitzero"` // it is supervised, has no persistence, and may evict any key
+
+	// DiskLimit is the largest dataset for which the file system DiskID has room; 0 if not reported.
+	DiskLimit int64  `json:",omitzero"`
+	DiskID    string `json:",omitzero"`
+	DiskRoom  Room   `json:",omitzero"`
+	// Damage is the file or directory that the server could not load, until a full sync has ended. DamagedFiles is
+	// where it keeps such files afterwards.
+	Damage, DamagedFiles string `json:",omitzero"`
+	// TruncatedAOF is the file whose incomplete end the server has removed at a recent start.
+	TruncatedAOF string `json:",omitzero"`
 
 	// Memory, in bytes.
 	Memory        int64  // used_memory

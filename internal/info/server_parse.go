@@ -209,6 +209,20 @@ func (p *serverParser) dataset(f Field) {
 		p.Indexing = value != "0"
 	case "vedette_importing":
 		p.Importing = true
+	case "vedette_cache":
+		p.Cache = true
+	case "vedette_damage":
+		p.Damage = value
+	case "vedette_damaged_files":
+		p.DamagedFiles = value
+	case "vedette_aof_truncated":
+		p.TruncatedAOF = value
+	case "vedette_disk_limit":
+		p.DiskLimit = count(value)
+	case "vedette_disk_id":
+		p.DiskID = value
+	case "vedette_disk_room":
+		p.DiskRoom = Room(clamp(value, 0, int64(RoomNone)))
 	case "vedette_started_without":
 		p.StartedWithout = true
 	case "aof_enabled":
@@ -221,6 +235,8 @@ func (p *serverParser) dataset(f Field) {
 		p.Demoted = lineage.Parse(value)
 	case "vedette_guard":
 		p.Guard = lineage.Guard(value)
+	case QuarantineField:
+		p.Quarantine = value
 	case "vedette_last_stop":
 		p.LastStop = lineage.Stop(value)
 	case LastRunField, legacyLastRunField:
@@ -255,6 +271,8 @@ func (p *serverParser) resources(f Field) {
 		p.FileFaults = value
 	case "noloss_volatile_setting":
 		p.VolatileSetting = value
+	case "noloss_no_persistence":
+		p.NoPersistence = true
 	case "noloss_was_durable":
 		p.WasDurable = value == "1"
 	case "dir_free_bytes":

@@ -57,6 +57,13 @@ const (
 	SignalFanOut         = "fan-out"         // a slow server has many pattern subscriptions or monitors
 	SignalOwnPort        = "own-port"        // a proxy cannot connect to its own port
 
+	// The example of these is the client that has used up a limit that all clients share.
+	SignalClientMemory      = "client-memory"
+	SignalClientConnections = "client-connections"
+	SignalClientData        = "client-data"    // it has recently added the most data
+	SignalClientScripts     = "client-scripts" // its scripts or libraries exceed their limit
+	SignalClientWrite       = "client-write"   // one write is too large for maxmemory
+
 	// Symptoms on the connections of clients.
 	SignalUnreachable   = "client-unreachable"
 	SignalSlowNetwork   = "slow-network"
@@ -158,6 +165,9 @@ const (
 	topClientField    = "vedette_top_client"
 )
 
+// ClientMemoryLimit is the text of [SignalEvicted] if maxmemory-clients is not set.
+const ClientMemoryLimit = "the memory limit for clients"
+
 // SelfReport is the part of [Server] in which a process reports its own faults.
 type SelfReport struct {
 	ReportsSignals bool      `json:",omitzero"` // false for Redis and older versions
@@ -170,12 +180,14 @@ type TopClient struct {
 	Host, Name, User string
 	Connections      int64
 	Idle             int64 // those without a command in the last ten seconds
+	// Hosts lists the hosts with the most connections, as in "10.0.0.7 (97), 10.0.0.8 (96)".
+	Hosts string `json:",omitempty"`
 }
 
 // AppendInfo appends the INFO field of c.
 func (c TopClient) AppendInfo(b []byte) []byte {
-	return fmt.Appendf(b, "%s:host=%s,name=%s,user=%s,connections=%d,idle=%d\r\n", topClientField,
-		escape(c.Host), escape(Clip(c.Name, MaxSignalField)), escape(Clip(c.User, MaxSignalField)), c.Connections, c.Idle)
+	return fmt.Appendf(b, "%s:host=%s,name=%s,user=%s,connections=%d,idle=%d,hosts=%s\r\n", topClientField,
+		escape(c.Host), escape(Clip(c.Name, MaxSignalField)), escape(Clip(c.User, MaxSignalField)), c.Connections, c.Idle, escape(c.Hosts))
 }
 
 // AppendSignals appends the INFO fields of list.
@@ -237,7 +249,7 @@ func (s *SelfReport) parse(f Field) {
 		s.ReportsSignals = true
 	case f.Name == topClientField:
 		p := unescapedPairs(f.Value)
-		s.TopClient = TopClient{p["host"], p["name"], p["user"], count(p["connections"]), count(p["idle"])}
+		s.TopClient = TopClient{p["host"], p["name"], p["user"], count(p["connections"]), count(p["idle"]), p["hosts"]}
 	case f.Numbered(signalField) && len(s.Signals) < MaxSignals:
 		p := unescapedPairs(f.Value)
 		s.Signals = append(s.Signals, Signal{

@@ -1,6 +1,7 @@
 package lua
 
 import (
+	"cmp"
 	"errors"
 	"iter"
 	"math/bits"
@@ -66,6 +67,14 @@ func (s *State) build(f func() Value) Value {
 // Build calls f and counts all its allocations against [Limits.Memory]. Host functions use it to
 // construct large tables. f must not call into Lua.
 func (s *State) Build(f func() Value) Value { return s.build(f) }
+
+// SetMemoryLimit lowers [Limits.Memory] between calls. Zero restores it.
+func (s *State) SetMemoryLimit(limit int) {
+	limit = min(cmp.Or(limit, s.limits.Memory), s.limits.Memory)
+	if m := &s.memory; limit != m.limit {
+		m.limit, m.threshold = limit, limit
+	}
+}
 
 // SetRoots registers the functions that the host retains, as roots for memory accounting.
 func (s *State) SetRoots(roots iter.Seq[*Function]) { s.memory.roots = roots }

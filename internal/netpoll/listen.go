@@ -17,6 +17,16 @@ import (
 // ListenTCP opens a TCP listener on host:port. An empty host or "*" means all IPv4 addresses, and "::"
 // all IPv6 addresses. The kernel caps backlog at net.core.somaxconn.
 func ListenTCP(ctx context.Context, host string, port, backlog int) (net.Listener, error) {
+	return listenTCP(ctx, new(net.ListenConfig), host, port, backlog)
+}
+
+// ListenAhead is like ListenTCP for an address that the host may not have yet, such as that of a bridge which starts
+// later. Only Linux supports that.
+func ListenAhead(ctx context.Context, host string, port, backlog int) (net.Listener, error) {
+	return listenTCP(ctx, &net.ListenConfig{Control: allowAbsentAddress}, host, port, backlog)
+}
+
+func listenTCP(ctx context.Context, lc *net.ListenConfig, host string, port, backlog int) (net.Listener, error) {
 	network := "tcp4"
 	switch {
 	case host == "*":
@@ -26,7 +36,7 @@ func ListenTCP(ctx context.Context, host string, port, backlog int) (net.Listene
 	case host != "" && net.ParseIP(host) == nil:
 		network = "tcp"
 	}
-	ln, err := new(net.ListenConfig).Listen(ctx, network, net.JoinHostPort(host, strconv.Itoa(port)))
+	ln, err := lc.Listen(ctx, network, net.JoinHostPort(host, strconv.Itoa(port)))
 	if err != nil {
 		return nil, err
 	}

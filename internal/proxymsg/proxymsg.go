@@ -12,6 +12,9 @@ const (
 	DrainChannel = "__sentinel__:proxy"
 	// LocalSentinel is the address under which an embedded proxy knows its own sentinel.
 	LocalSentinel = "local"
+	// NoRoom begins the error of a master that refuses a write because too few disks have room. Unlike other MISCONF
+	// errors, no failover will end it.
+	NoRoom = "MISCONF Too few servers have disk space"
 	// MaxBlocked limits the length of [Heartbeat.Blocked]. Later heartbeats report the rest.
 	MaxBlocked = 1024
 	// MaxText limits the length of each string in a [Heartbeat]. It fits host:port.
@@ -42,6 +45,11 @@ type Heartbeat struct {
 	Probe    *Probe `json:"probe,omitempty"`
 	Leaving  bool   `json:"leaving,omitempty"`  // it is shutting down
 	Sentinel string `json:"sentinel,omitempty"` // myid of the sentinel in which it runs
+
+	// Markers is MarkersOff or MarkersOn, or empty in versions that cannot mark writes. MarkerFault says why a
+	// member delivers no markers to this proxy.
+	Markers     string `json:"markers,omitempty"`
+	MarkerFault string `json:"marker_fault,omitempty"`
 
 	// Drain acknowledges a sentinel's request to hold traffic, by its [DrainOrder.ID]. The fields below
 	// then report the progress.

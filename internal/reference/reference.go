@@ -43,9 +43,11 @@ const (
 	SyncLimits     // the backlog, delay and output limit of replication suit a large dataset
 	NoSavePoints   // no periodic RDB file beside the AOF. An existing deployment has to opt in
 	PublicSettings // CONFIG GET shows applications the harmless settings
+	FairLimits     // one client cannot use up the connections or the memory of a data server
 
 	// Extensions are the features that Redis servers and Redis Sentinel lack.
-	Extensions = NoLoss | StartupGate | CrashTimeout | OwnClientList | ServerNoLoss | FastDetection | ProxyRelay | ProxyTunnels | PublicSettings
+	Extensions = NoLoss | StartupGate | CrashTimeout | OwnClientList | ServerNoLoss | FastDetection | ProxyRelay | ProxyTunnels | PublicSettings |
+		FairLimits
 )
 
 // revisions lists the features that each revision of the reference added to its predecessor. Deployments
@@ -53,7 +55,7 @@ const (
 // change to a released setting or user needs a new feature, in a new revision.
 func revisions() []Features {
 	return []Features{CrashTimeout | LocalProxy | SentinelTracking | OwnClientList, ServerNoLoss, BackupHost, FastDetection, ProxyRelay | ProxyTunnels,
-		SyncLimits, NoSavePoints, PublicSettings}
+		SyncLimits, NoSavePoints, PublicSettings, FairLimits}
 }
 
 // Revision returns the current revision of the reference. The first one is 0.
@@ -122,6 +124,9 @@ func (d *Deployment) ServerSettings() (list []Setting) {
 		// Spring Session does not start if CONFIG GET fails. With an ACL rule, older servers would reveal passwords.
 		list = append(list, Setting{"config-get-without-permission", "public"})
 	}
+	if d.has(FairLimits) {
+		list = append(list, Setting{"fair-client-limits", "yes"})
+	}
 	if d.has(SyncLimits) {
 		list = append(list, Setting{"repl-backlog-size", "16777216"}, Setting{"repl-diskless-sync-delay", "0"},
 			// A replica reads no stream during a full sync, which can take far more than the default 60 seconds.
@@ -170,6 +175,15 @@ func (d *Deployment) Preference() string {
 // ConsistencyLine returns the sentinel directive with which either of two data servers continues alone.
 func ConsistencyLine(master string) string {
 	return "sentinel no-loss-prefer " + master + " consistency"
+}
+
+// ColdStartLines returns the sentinel directive that a new deployment with a distant standby gets, unless the extra
+// lines have it.
+func (d *Deployment) ColdStartLines() []string {
+	if d.extraMasterSetting("distant-zones") == "" || d.extraMasterSetting("confirm-cold-start") != "" {
+		return nil
+	}
+	return []string{"sentinel confirm-cold-start " + d.Master + " yes"}
 }
 
 // ConsistencyConflict returns the setting that rules out no-loss-prefer consistency, or "".

@@ -139,15 +139,17 @@ func (t *Table) change(id ID, e *entry, edit func(*Log)) {
 // dropReplies keeps only the request number of a session's last write.
 func dropReplies(l *Log) { *l = Log{first: l.next, next: l.next} }
 
-// evict drops large stored replies until they fit the limit. It starts with the oldest, which have most
-// likely reached their clients.
+// evict drops large stored replies until they fit the limit. It starts with the sessions that have more than an
+// equal share of it, and among those with the oldest, which have most likely reached their clients.
 func (t *Table) evict() {
 	if t.largeBytes <= t.limit() {
 		return
 	}
+	target := t.limit() * 3 / 4
+	share := target / int64(t.large.Len()) // the entries within it fit the target together
 	for id, e := range t.large.All() {
-		if t.change(id, e, dropReplies); t.largeBytes <= t.limit()*3/4 {
-			return
+		if t.largeBytes > target && int64(e.replies.Memory()) > share {
+			t.change(id, e, dropReplies)
 		}
 	}
 }

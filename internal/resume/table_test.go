@@ -88,6 +88,19 @@ func TestSizeLimits(t *testing.T) {
 	}
 }
 
+// Sessions with huge replies lose their own, and not the older ones of others.
+func TestLimitFallsOnTheLargestReplies(t *testing.T) {
+	var table Table
+	modest, large := string(make([]byte, 8<<10)), string(make([]byte, 200<<10))
+	table.SetMaxMemory(8 << 20)
+	record(&table, ID{1}, 0, 0, modest)
+	for i := range 20 {
+		record(&table, sessionNumber(i), 0, 0, large)
+	}
+	wantReplies(t, &table, ID{1}, 0, modest)
+	wantReplies(t, &table, sessionNumber(0), 0, "unknown")
+}
+
 // After any message, a snapshot reproduces the table and the memory accounting is exact.
 func FuzzApply(f *testing.F) {
 	var master Table

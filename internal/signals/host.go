@@ -21,7 +21,7 @@ func (r *Recorder) WatchHost(ctx context.Context, root fs.FS) {
 			// A process that is severely starved records too irregularly for its signal to become persistent.
 			waits := s.Name == info.SignalCPUWait
 			starved, held = starved || waits, held || waits && elapsed > hostInterval+lateTimer
-			r.record(s.Name, s.Class, s.Example, waits && held)
+			r.record(s.Name, s.Class, s.Example, waits && held, 0)
 		}
 		if held && !starved {
 			r.Release(info.SignalCPUWait)

@@ -43,12 +43,12 @@ type entry struct {
 
 // Record counts an occurrence. e may be unbounded and have any bytes, but no secret or value.
 func (r *Recorder) Record(name string, class info.SignalClass, e info.Example) {
-	r.record(name, class, e, false)
+	r.record(name, class, e, false, 0)
 }
 
 // Hold records a condition that is logged only once, but lasts. It is persistent until [Recorder.Release].
 func (r *Recorder) Hold(name string, class info.SignalClass, e info.Example) {
-	r.record(name, class, e, true)
+	r.record(name, class, e, true, 0)
 }
 
 // Release ends a condition, if it holds.
@@ -61,7 +61,7 @@ func (r *Recorder) Release(name string) {
 	r.entries = slices.DeleteFunc(r.entries, func(e *entry) bool { return e.Name == name })
 }
 
-func (r *Recorder) record(name string, class info.SignalClass, example info.Example, held bool) {
+func (r *Recorder) record(name string, class info.SignalClass, example info.Example, held bool, lasts time.Duration) {
 	if r == nil {
 		return
 	}
@@ -79,6 +79,7 @@ func (r *Recorder) record(name string, class info.SignalClass, example info.Exam
 	e := r.entries[i]
 	e.Count, e.Example, e.held = e.Count+1, example, e.held || held
 	e.add(now)
+	e.lasts = lasts
 }
 
 // sort puts the signals that matter most first, so that noise cannot evict a fault.

@@ -24,6 +24,7 @@ type recurrence struct {
 	began, last time.Time        // of the latest burst
 	occurrences int              // in that burst, up to minOccurrences
 	pauses      [3]time.Duration // before the latest bursts, newest first; 0 if unknown
+	lasts       time.Duration    // how long the latest occurrence is persistent by itself
 }
 
 func (r *recurrence) add(now time.Time) {
@@ -37,6 +38,9 @@ func (r *recurrence) add(now time.Time) {
 
 func (r *recurrence) persistent(now time.Time) bool {
 	quiet := now.Sub(r.last)
+	if r.lasts > 0 {
+		return quiet < r.lasts
+	}
 	if r.last.Sub(r.began) >= sustainedAfter && r.occurrences == minOccurrences {
 		return quiet <= maxBurstGap
 	}

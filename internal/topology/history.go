@@ -29,11 +29,12 @@ const (
 	Restarted = "restarted" // the master restarted, and lost writes or may have
 	Restored  = "restored"  // an operator chose older data
 	Discarded = "discarded" // another server discarded writes that the master lacks
+	Unparked  = "unparked"  // a Redis server started without being parked, which voids the no-loss guarantee
 )
 
 // KeepsMaster reports whether outcome belongs to a history record that is not a failover.
 func KeepsMaster(outcome string) bool {
-	return outcome == Restarted || outcome == Restored || outcome == Discarded
+	return outcome == Restarted || outcome == Restored || outcome == Discarded || outcome == Unparked
 }
 
 // LossTotal sums up the data loss of failovers and other history records that are not proven lossless.

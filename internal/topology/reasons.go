@@ -2,6 +2,9 @@ package topology
 
 import "github.com/vedette-ha/vedette/internal/text/human"
 
+// WhyOutside is the result of [Server.WhyUnfit] for a replica outside the in-sync set.
+const WhyOutside = "it is not in the in-sync set, so it may lack acknowledged writes"
+
 // WhyUnfit explains why a replica cannot be promoted. It returns "" for an eligible replica.
 func (s *Server) WhyUnfit() string {
 	switch s.Unfit {
@@ -21,6 +24,8 @@ func (s *Server) WhyUnfit() string {
 		return "its replica-priority is 0"
 	case UnfitZone:
 		return "it is in a standby zone"
+	case UnfitSite:
+		return "its site has restarted, and the standby site may have been promoted"
 	case "never in sync":
 		if s.Syncing {
 			return "a full sync is in progress"
@@ -32,7 +37,13 @@ func (s *Server) WhyUnfit() string {
 		if s.Copy == CopyUnsupported {
 			return s.WhyNoCopy()
 		}
-		return "it is not in the in-sync set, so it may lack acknowledged writes"
+		return WhyOutside
+	case UnfitNotMember:
+		return "it is not one of the three members of no-loss mode"
+	case UnfitNotVoter:
+		return "it has restarted, or has not caught up since the last failover, so it may lack acknowledged writes"
+	case UnfitOneVoter:
+		return "no second voter responds, which may have acknowledged writes that it lacks"
 	case UnfitBehind:
 		return "it lacks writes that another server is known to have"
 	case UnfitDisk:

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/vedette-ha/vedette/internal/info"
+	"github.com/vedette-ha/vedette/internal/quarantine"
 )
 
 // Placeholders for what [Set.RemoveClientData] removes.
@@ -22,6 +23,14 @@ func (s *Set) RemoveClientData() {
 		i := &server.Info
 		server.Busiest, i.Busiest, i.TopClient, i.AuthFailureHost = nil, info.Busiest{}, info.TopClient{}, ""
 		i.Signals = s.anonymous(i.Signals)
+		if server.Stuck != nil {
+			server.Stuck = new(*server.Stuck)
+			removeSender(&server.Stuck.Request)
+		}
+	}
+	s.Quarantine = quarantine.Status{Refusals: slices.Clone(s.Quarantine.Refusals)}
+	for i := range s.Quarantine.Refusals {
+		removeSender(&s.Quarantine.Refusals[i].Request)
 	}
 	s.Reports, s.Changes = slices.Clone(s.Reports), slices.Clone(s.Changes)
 	for i := range s.Reports {
@@ -29,6 +38,13 @@ func (s *Set) RemoveClientData() {
 	}
 	for i := range s.Changes {
 		s.Changes[i].RemoveClientData()
+	}
+}
+
+func removeSender(r *info.RunningRequest) {
+	r.Client, r.ClientName = "", ""
+	if r.User != "default" {
+		r.User = hiddenUser
 	}
 }
 

@@ -22,6 +22,7 @@ type Sentinel struct {
 	SaysDown bool   // it reports the master down
 	Unproven bool   // it has a different cluster-secret
 	NonVoter bool   `json:",omitzero"` // a Raft cluster exists, and this Vedette sentinel has no vote in it
+	Redis    bool   `json:",omitzero"` // it is a Redis or Valkey Sentinel
 	Store    string // Raft store fault: "full", "failing", "stalled" or empty
 	// error message for the Raft store fault
 	StoreText  string
@@ -46,6 +47,7 @@ type Sentinel struct {
 	Waits           string
 	Tilt, Joining   bool
 	Version         string `json:"-"`
+	NeverVotes      bool   `json:"-"` // it runs a version of Vedette that grants Redis Sentinels no vote
 	Master          string // master address that it gives to clients
 	// RejectedReplicas lists the addresses at which it uses no replica, if it counts fewer than the reporting sentinel.
 	RejectedReplicas []WrongAddress `json:",omitempty"`

@@ -32,22 +32,26 @@ type Server struct {
 	NeverReached bool `json:",omitempty"`
 	// If two replica sets (Set.Name and OtherSet) share this master, Newer names the one that was
 	// added later.
-	Newer    string
-	Raised   time.Duration // time until a manually promoted replica is demoted again
-	Copy     string        // a Copy* code: why the server is not an in-sync replica
-	CopyID   string        `json:",omitempty"` // its ID in the in-sync set; empty outside no-loss mode
-	HadAll   bool          // the server was in the in-sync set, so it had all acknowledged writes
-	LinkUp   bool          // the replica's link to its master is up
-	LinkDown time.Duration // how long that link has been down; negative if never up
-	Syncing  bool
-	Follows  string        // address that the replica replicates from
-	MovedTo  string        // the other replica set whose master is at Follows, if any
-	BackIn   time.Duration // time until the sentinels repoint it to the master; 0 means never
-	Info     info.Server
-	Trend    Trend
-	Service  Service // the reporting sentinel's client-side measurement
+	Newer  string
+	Raised time.Duration // time until a manually promoted replica is demoted again
+	Copy   string        // a Copy* code: why the server is not an in-sync replica
+	// StartsParked is set if the last start that the sentinels have seen was parked.
+	StartsParked bool          `json:",omitempty"`
+	CopyID       string        `json:",omitempty"` // its ID in the in-sync set; empty outside no-loss mode
+	HadAll       bool          // the server was in the in-sync set, so it had all acknowledged writes
+	LinkUp       bool          // the replica's link to its master is up
+	LinkDown     time.Duration // how long that link has been down; negative if never up
+	Syncing      bool
+	Follows      string        // address that the replica replicates from
+	MovedTo      string        // the other replica set whose master is at Follows, if any
+	BackIn       time.Duration // time until the sentinels repoint it to the master; 0 means never
+	Info         info.Server
+	Trend        Trend
+	Service      Service // the reporting sentinel's client-side measurement
 	// Busiest is set while the server's clients are slow, and only for a reader who has logged in.
 	Busiest *info.Busiest `json:",omitempty"`
+	// Stuck is set while the server's heartbeats name a request that is blocking it.
+	Stuck *Stuck `json:",omitempty"`
 	// Lag is how long a replica has lacked writes of its master, at least. It is valid if LagKnown is set.
 	Lag      time.Duration
 	LagKnown bool

@@ -5,6 +5,7 @@ import (
 
 	"github.com/vedette-ha/vedette/internal/cutover"
 	"github.com/vedette-ha/vedette/internal/desired"
+	"github.com/vedette-ha/vedette/internal/quarantine"
 )
 
 // Set describes one replica set, as seen by the reporting sentinel. Addresses are host:port.
@@ -44,10 +45,15 @@ type Set struct {
 	Foreign    []string // sentinels excluded for failing cluster-secret authentication
 	Running    *Attempt // the failover in progress, or nil
 	Copies     *Copies  // state of no-loss mode; nil if it is off
+	Voting     *Voting  `json:",omitempty"` // state of that mode over Redis servers; otherwise nil
 	Last       *Attempt // the most recent finished failover, or nil
 	Failovers  int      // number of automatic failovers in the last hour
 	Unrecorded bool     // the sentinels keep no failover history
 	NoSystemd  bool     `json:",omitzero"` // the reporting sentinel is not a systemd unit
+	// OverRedis is set if all servers are Redis or Valkey servers, as far as that is known.
+	OverRedis bool `json:",omitzero"`
+	// MasterSettings holds the master's settings by canonical name, if a tool has read them.
+	MasterSettings map[string]string `json:"-"`
 	// Losses are the failovers and other history records within the last [LossWindow] in which writes
 	// were or may have been lost, newest first.
 	Losses []Attempt
@@ -60,8 +66,12 @@ type Set struct {
 	Backups    *Backups  `json:",omitempty"` // nil if no backup was reported
 	Zones      ZoneRules `json:",omitzero"`
 	Detection  Detection `json:",omitzero"`
+	// ColdStart is nil unless the active site waits to rule out a promotion of the standby site.
+	ColdStart *ColdStart `json:",omitempty"`
 	// Migration is nil unless the replica set is the target of vedette migrate.
 	Migration *cutover.Status `json:",omitempty"`
+	// Quarantine lists the requests that have blocked a server within the last hour.
+	Quarantine quarantine.Status `json:",omitzero"`
 	// Config compares the settings and users of the servers.
 	Config desired.Report `json:",omitzero"`
 
@@ -106,6 +116,9 @@ type Proxy struct {
 	Stopped   bool      `json:"stopped,omitempty"`  // it has shut down
 	// Name is its address with the host's name in vedette.yaml, if that lists it.
 	Name string `json:"name,omitempty"`
+	// Markers and MarkerFault are those of its last heartbeat.
+	Markers     string `json:"markers,omitempty"`
+	MarkerFault string `json:"marker_fault,omitempty"`
 	// BundleSerial is the serial number of its bundle, or 0. Only SENTINEL PROXIES shows it.
 	BundleSerial int `json:"-"`
 }

@@ -16,6 +16,15 @@ type ZoneRules struct {
 	DistantActive bool `json:"distant_active,omitempty"`
 }
 
+// ColdStart describes the wait of confirm-cold-start.
+type ColdStart struct {
+	Awaited  []string `json:",omitempty"` // the standbys that may have been promoted
+	Promoted string   `json:",omitempty"` // a standby that shows that its site was
+}
+
+// UnfitSite is the [Server.Unfit] of the active site's servers during that wait.
+const UnfitSite = "site not confirmed"
+
 // SplitZones returns the zones in a comma-separated list.
 func SplitZones(list string) []string {
 	if list == "" {

@@ -55,6 +55,7 @@ func ignoreConditions() map[string]func(c *Config, m *failover.Master, args []st
 	return map[string]func(*Config, *failover.Master, []string) string{
 		"min-ack-replicas": needsNoLoss, "ack-patience-milliseconds": needsNoLoss, "no-loss-reads": needsNoLoss, "no-loss-prefer": needsNoLoss,
 		"no-loss-other-zone": needsNoLoss,
+		"confirm-cold-start": when(func(_ *Config, m *failover.Master, _ []string) bool { return m.Settings.DistantZones == "" }, "it requires distant-zones"),
 		"sentinel-user":      when(func(c *Config, _ *failover.Master, _ []string) bool { return c.SentinelPass == "" }, "it requires sentinel-pass"),
 		"auth-user": when(func(c *Config, m *failover.Master, _ []string) bool {
 			return m.Settings.AuthPass == "" && c.NodePasswords[m.Name] == ""

@@ -156,7 +156,7 @@ func vedetteOnlyOptions() []string {
 	return []string{"crash-down-after-milliseconds", "failover-min-interval", "pre-failover-script", "empty-master-guard",
 		"fast-detection", "silent-down-after-milliseconds", "disk-down-after-milliseconds",
 		"no-loss", "min-ack-replicas", "ack-patience-milliseconds", "no-loss-reads", "no-loss-prefer", "no-loss-other-zone",
-		"prefer-zones", "exclude-zones", "only-zones", "distant-zones"}
+		"prefer-zones", "exclude-zones", "only-zones", "distant-zones", "confirm-cold-start"}
 }
 
 // DirectiveNames returns the names of all "sentinel <name>" directives.

@@ -104,7 +104,7 @@ func lagText(r overview.Replica) string {
 		return "no link to the master"
 	case r.LagBytes < 0:
 		return "connected"
-	case r.LagSeconds < 1 && r.Async:
+	case r.LagSeconds < 1 && (r.Async || r.Unfit == topology.WhyOutside):
 		return "online"
 	case r.LagSeconds < 1:
 		return "in sync"

@@ -33,7 +33,7 @@ func templateFuncs() template.FuncMap {
 		"newest":   newestFirst,
 		"lanes":    phaseBars,
 		"outcome":  outcomeText,
-		"rescue":   func() string { return diagnosis.RescueAdvice },
+		"rescue":   diagnosis.RescueAdvice,
 		"reason":   reasonText,
 		"diagram":  diagramOf,
 		"tone":     toneOf,

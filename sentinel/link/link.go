@@ -113,13 +113,14 @@ type Link struct {
 	outage         outage
 	yielding       atomic.Bool
 
-	mu        sync.Mutex   // guards what follows
-	target    string       // host:port; changes if a peer moves
-	conn      *client.Conn // nil while there is no connection
-	lk        *client.Link // pipelines commands over conn
-	ctx       context.Context
-	dropped   bool   // Reset closed the connection
-	remoteErr string // error reply sent by the node before it closed the connection
+	mu          sync.Mutex   // guards what follows
+	target      string       // host:port; changes if a peer moves
+	conn        *client.Conn // nil while there is no connection
+	lk          *client.Link // pipelines commands over conn
+	ctx         context.Context
+	connections uint64 // how many there have been
+	dropped     bool   // Reset closed the connection
+	remoteErr   string // error reply sent by the node before it closed the connection
 }
 
 // checkHandshakeReply resets failedAttempts on a reply, and records errors after which the node closes
@@ -292,6 +293,7 @@ const maxQuickAttempts = 3
 func (l *Link) attach(ctx context.Context, conn *client.Conn, lk *client.Link) {
 	l.mu.Lock()
 	l.ctx, l.conn, l.lk, l.dropped, l.remoteErr = ctx, conn, lk, false, ""
+	l.connections++
 	l.mu.Unlock()
 	if l.pubsubLink != nil {
 		l.pubsubLink.wakeDialer()
@@ -317,11 +319,15 @@ func (l *Link) Address() string {
 // Send pipelines commands without blocking. It returns false, and sends nothing, if the link is down or
 // has too many pending commands. The replies arrive in one [Reply] with tag, or are discarded if tag is
 // nil. If the connection closes first, only [Down] is reported.
-func (l *Link) Send(tag any, cmds ...[]any) bool {
+func (l *Link) Send(tag any, cmds ...[]any) bool { return l.SendOn(0, tag, cmds...) }
+
+// SendOn is like Send, but uses only the connection of the nth [Up] report, or any if n is 0. The caller may not have
+// received the report of a later one yet.
+func (l *Link) SendOn(n uint64, tag any, cmds ...[]any) bool {
 	l.mu.Lock()
-	lk, ctx := l.lk, l.ctx
+	lk, ctx, replaced := l.lk, l.ctx, n != 0 && n != l.connections
 	l.mu.Unlock()
-	if lk == nil || lk.Pending()+len(cmds) > l.maxPending() {
+	if lk == nil || replaced || lk.Pending()+len(cmds) > l.maxPending() {
 		return false
 	}
 	var done func(client.Reply)

@@ -36,6 +36,10 @@ func (v View) failover(r *failover.Record) Failover {
 		DownSince: r.Evidence.DownSince, Started: r.Started, Selected: r.Selected, Switched: r.Switched, Ended: r.Ended,
 		Steps: []Step{}, Witnesses: []Witness{}, Candidates: []Candidate{},
 	}
+	if f.Lost > 0 {
+		facts := v.Machine.Facts(v.Now, r.Name)
+		f.OverRedis = facts != nil && facts.OverRedis
+	}
 	for _, m := range r.Moments {
 		f.Steps = append(f.Steps, Step{At: m.At, What: m.What, By: v.sentinelName(m.By), Detail: m.Detail})
 	}
@@ -64,9 +68,9 @@ func (v View) sentinelName(id string) string {
 }
 
 // KindOf classifies a history record as automatic, manual, adopted, refused, removed, restarted,
-// restored or discarded.
+// restored, discarded or unparked.
 func KindOf(r *failover.Record) string {
-	for _, kind := range []string{"adopted", "refused", "removed", topology.Restarted, topology.Restored, topology.Discarded} {
+	for _, kind := range []string{"adopted", "refused", "removed", topology.Restarted, topology.Restored, topology.Discarded, topology.Unparked} {
 		if strings.HasPrefix(r.Outcome, kind) {
 			return kind
 		}

@@ -195,6 +195,8 @@ type Failover struct {
 	Lost     int64            `json:"lost_bytes"`
 	Repeats  int              `json:"repeats,omitempty"` // additional attempts with the same outcome
 
+	OverRedis bool `json:"-"` // Lost is positive, and the servers are Redis servers
+
 	DownSince time.Time `json:"down_since,omitzero"`
 	Started   time.Time `json:"started,omitzero"`
 	Selected  time.Time `json:"selected,omitzero"`

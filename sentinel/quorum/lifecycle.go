@@ -117,6 +117,7 @@ func (l *lifecycle) tick(ctx context.Context) error {
 	if state != nil && state.Released() && l.saver.due(state) {
 		l.saver.save()
 	}
+	l.saveRedisSentinels()
 	l.recheckSlowDisk()
 	if errors.Is(err, errStateChanged) || errors.Is(err, raftstore.ErrUnwritable) {
 		return nil // retry on the next tick

@@ -128,7 +128,7 @@ const (
 // New returns a File with the AOF disabled.
 func New(host Host, cfg *config.Config, log *zerolog.Logger, l *loop.Loop, repl *replication.Node) *File {
 	a := &File{Disk: aof.Disk{}, Ops: new(diskwait.Tracker), host: host, cfg: cfg, log: log, loop: l, repl: repl, checked: new(atomic.Pointer[aof.Folder]),
-		latency: &diskLatency{blocked: func(time.Duration) {}, starting: func() {}}, result: make(chan result, 8), fastSyncsNeeded: FirstDoubts, rewrites: history{took: -1}}
+		latency: &diskLatency{blocked: func(time.Duration) {}, starting: func() {}}, result: make(chan result, 8), fastSyncsNeeded: FirstDoubts, rewrites: history{took: -1, space: new(spaceUse)}}
 	repl.Stream().OnFraming(a.Skip)
 	repl.Stream().OnSeek(func(to replication.Offset, db int) {
 		for _, t := range a.appenders() {
@@ -400,6 +400,7 @@ func (a *File) clearError() {
 
 // abandon stops appending to the current files. A rewrite must replace them.
 func (a *File) abandon() {
+	a.sealedSize = a.size()
 	a.closeAppender(a.active)
 	a.active = nil
 }
@@ -422,6 +423,7 @@ func (a *File) Cron() {
 		return
 	}
 	a.noticeLoss()
+	a.limitUnwritten()
 	now := a.loop.Mono()
 	if t := a.active; a.err != nil && t != nil && !a.replacing && !t.writing && now >= a.retryAt {
 		a.retryAt = now + retryInterval

@@ -181,3 +181,14 @@ func TestIOErrorAbandonsFile(t *testing.T) {
 		})
 	}
 }
+
+func TestAbandonedFileKeepsItsSize(t *testing.T) {
+	withFile(t, config.FsyncAlways, func(t *testing.T, f *fixture) {
+		f.active.size = 1000
+		before := f.size()
+		f.abandon()
+		if f.size() != before {
+			t.Errorf("the size went from %d to %d", before, f.size())
+		}
+	})
+}

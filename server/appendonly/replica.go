@@ -69,6 +69,26 @@ func (a *File) Rebuild(linked bool, done func(error)) {
 	a.rewrite.rebuild = b
 }
 
+// Release closes the directory that [File.Find] has opened, and leaves its files as they are.
+func (a *File) Release() {
+	if a.dir != nil {
+		a.dir.Close()
+		a.dir = nil
+		a.checked.Store(nil)
+	}
+}
+
+// Reopen undoes Release for a full sync, which must call Suspend next.
+func (a *File) Reopen() error {
+	if a.dir != nil || !a.cfg.AppendOnly {
+		return nil
+	}
+	return a.open()
+}
+
+// ScheduleRewrite has Cron start a rewrite.
+func (a *File) ScheduleRewrite() { a.rewrites.scheduled = true }
+
 // rebuild holds the arguments of Rebuild.
 type rebuild struct {
 	linked bool

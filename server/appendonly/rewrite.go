@@ -37,7 +37,8 @@ type history struct {
 	took      int64 // duration of the last rewrite in seconds, or -1
 	failed    bool
 	scheduled bool
-	sizeAfter int64 // total AOF size after the last rewrite
+	sizeAfter int64     // total AOF size after the last rewrite
+	space     *spaceUse // a pointer, because File must stay comparable
 }
 
 var (
@@ -135,6 +136,7 @@ func (a *File) startRewrite(r *Rewrite, log *aof.Log) {
 	a.rewrites.scheduled = false
 	a.rewrites.began = a.loop.Mono()
 	a.rewrites.count++
+	a.rewrites.space.started++
 	if log != nil {
 		a.incrFileCreated(r, log, nil)
 		return
@@ -179,12 +181,12 @@ func (a *File) cancelRewrite(err error) {
 // temporary base file.
 func (a *File) BaseWriter(r *Rewrite) func(encode func(io.Writer) error) error {
 	dir, log, write := a.dir, *a.log, a.baseEncoder(r.form)
-	syncInterval := int64(0)
+	syncInterval, guard := int64(0), a.rewrites.space.newGuard()
 	if a.cfg.AOFIncrementalFsync {
 		syncInterval = persist.FsyncEvery
 	}
 	return func(encode func(io.Writer) error) error {
-		size, err := dir.Create(dir.TempBase(), syncInterval, func(w io.Writer) error { return write(w, encode) })
+		size, err := dir.Create(dir.TempBase(), syncInterval, func(w io.Writer) error { return write(guard(w), encode) })
 		if err != nil {
 			return err
 		}
@@ -263,6 +265,7 @@ func (a *File) published(r *Rewrite, err error) {
 		a.measureSealedFiles(a.active.log)
 	}
 	h.sizeAfter = a.size()
+	h.space.published++
 	a.clearError()
 	a.synced = min(a.synced, a.active.synced.At-1) // a full sync may have moved the offset back
 	a.notifySynced()
@@ -302,7 +305,7 @@ func (a *File) rewriteFailed(r *Rewrite, err error) {
 // discard deletes the incremental file of a failed rewrite, since it may be large and the disk full.
 func (a *File) discard(log *aof.Log) {
 	if dir := a.dir; dir != nil && log != nil {
-		a.loop.Go(func() { dir.Discard(log) })
+		a.deleteInBackground(func() { dir.Discard(log) })
 	}
 }
 
@@ -312,7 +315,7 @@ func (a *File) dropHistory() {
 		return
 	}
 	dir, log := a.dir, *a.log
-	a.loop.Go(func() {
+	a.deleteInBackground(func() {
 		var paths []string
 		for _, e := range dir.Manifest().History {
 			paths = append(paths, dir.Path(e.Name))

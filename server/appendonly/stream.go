@@ -59,6 +59,7 @@ func (a *File) drainStream(t *appender) {
 		}
 		t.cursor.CopyTo(&t.buf, len(p))
 	}
+	a.rewrites.space.appended += int64(t.buf.Len() - began)
 	if began == 0 {
 		t.since = a.loop.TurnMono
 	}

@@ -11,10 +11,11 @@ import (
 // Table is the invalidation table: it maps each key to the clients that have read it since it last
 // changed.
 type Table struct {
-	keys      *dict.Dict // key → sorted client IDs, 8 bytes each
-	numIDs    int        // total number of client IDs across all keys
-	largeSets map[string]*clientSet
-	rng       dict.Draws
+	keys        *dict.Dict // key → sorted client IDs, 8 bytes each
+	numIDs      int        // total number of client IDs across all keys
+	largeSets   map[string]*clientSet
+	inLargeSets int // the part of numIDs that is in largeSets
+	rng         dict.Draws
 }
 
 // clientSet holds the readers of a key that has many. Such a key has an empty list in Table.keys,
@@ -36,6 +37,7 @@ func (t *Table) Add(key []byte, id uint64) {
 		if set := t.largeSets[string(key)]; !set.Has(id) {
 			set.Set(id, struct{}{})
 			t.numIDs++
+			t.inLargeSets++
 		}
 		return
 	}
@@ -63,6 +65,7 @@ func (t *Table) Add(key []byte, id uint64) {
 		set.Set(binary.BigEndian.Uint64(more), struct{}{})
 	}
 	t.largeSets[string(key)] = set
+	t.inLargeSets += set.Len()
 	t.keys.Set(key, nil)
 }
 
@@ -79,6 +82,7 @@ func (t *Table) Take(key []byte, visit func(id uint64)) {
 	if len(ids) == 0 {
 		for id := range t.largeSets[string(key)].All() {
 			t.numIDs--
+			t.inLargeSets--
 			visit(id)
 		}
 		delete(t.largeSets, string(key))
@@ -113,9 +117,5 @@ func (t *Table) Memory() int64 {
 	if t == nil {
 		return 0
 	}
-	size := t.keys.MemoryUsage(0)
-	for _, set := range t.largeSets {
-		size += int64(set.Len()) * largeSetEntrySize
-	}
-	return size
+	return t.keys.MemoryUsage(0) + int64(t.inLargeSets)*largeSetEntrySize
 }

@@ -51,8 +51,14 @@ func (c *Ctx) bitString(key []byte, last int64) (val []byte, grown bool, err err
 	size, need := 0, int(last>>3)+1
 	if exists {
 		size = len(e.Bytes())
-	} else if err := c.StoreAs(key, nil, keyspace.Raw, keyspace.SetOpt{}); err != nil {
+	}
+	if err := c.checkGrowth(int64(need - size)); err != nil {
 		return nil, false, err
+	}
+	if !exists {
+		if err := c.StoreAs(key, nil, keyspace.Raw, keyspace.SetOpt{}); err != nil {
+			return nil, false, err
+		}
 	}
 	val, _, err = c.DB.Update(key, max(size, need), keyspace.Raw)
 	return val, need > size, err

@@ -36,6 +36,9 @@ func cmdBitOp(c *Ctx) error {
 		}
 		return err
 	}
+	if err := c.checkReplacement(c.DB, dst, int64(longest)); err != nil {
+		return err
+	}
 	result := c.combined(op, sources, longest)
 	if err := c.overwriteString(dst, result, keyspace.Raw, keyspace.SetOpt{}); err != nil {
 		return err

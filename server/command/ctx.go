@@ -53,7 +53,7 @@ type Ctx struct {
 	digits       [20]byte  // backs a numeric argument in effectArgs
 
 	ids            []stream.ID // buffer returned by scratchIDs
-	claimArgs      [14][]byte  // reusable arguments for propagating XCLAIM, a hot path
+	manyArgs       [14][]byte  // like effectArgs, for XCLAIM and editArgs
 	lastCustomType own.Type    // caches the last type looked up by MODULE APPLY
 }
 
@@ -124,6 +124,9 @@ type Options struct {
 	// ValueLimit returns the size in bytes of the largest value that would fit within maxmemory if all
 	// other keys were evicted. It is nil if maxmemory is not set.
 	ValueLimit func() int64
+	// AdmitGrowth returns an error if the running command may not add that many bytes, 1 MB or more, to the
+	// dataset. It may be nil.
+	AdmitGrowth func(bytes int64) error
 
 	codec.Limits     // size thresholds for the compact encodings
 	ListLarge    int // element size in bytes that needs a plain quicklist node; 0 for the default
@@ -190,6 +193,16 @@ func (c *Ctx) AddDirty(n int) { c.dirty += n }
 func (c *Ctx) Effect(args ...[]byte) {
 	c.effects++
 	c.Host.Effect(c.DBIndex, args...)
+}
+
+// editArgs returns a copy of Args whose elements the handler may replace, and must then pass to editedEffect. Args
+// itself must not change, because heartbeats read it while the command runs.
+func (c *Ctx) editArgs() [][]byte { return append(c.manyArgs[:0], c.Args...) }
+
+// editedEffect propagates the result of editArgs.
+func (c *Ctx) editedEffect(args [][]byte) {
+	c.Effect(args...)
+	clear(args) // a large value must not stay in memory
 }
 
 // NoEffect suppresses propagation of a command that changed something.

@@ -140,6 +140,9 @@ func cmdRestore(c *Ctx) error {
 			return err
 		}
 	}
+	if err := c.checkReplacement(c.DB, key, valueSize(val)); err != nil { // the payload may be compressed
+		return err
+	}
 	if ttl > 0 && !o.absTTL {
 		ttl += c.Now
 	}

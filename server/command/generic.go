@@ -338,13 +338,18 @@ func cmdCopy(c *Ctx) error {
 		return resp.ErrSameObject
 	}
 	dst := c.Space.DB(toDB)
-	if _, exists := c.Read(from); !exists {
+	source, exists := c.Read(from)
+	if !exists {
 		c.Out.Int(0) // skip the destination lookup, which could expire that key
 		return nil
 	}
+	size := source.MemoryUsage(sizeSamples)
 	if _, taken := dst.Peek(to); taken && !replace {
 		c.Out.Int(0)
 		return nil
+	}
+	if err := c.checkReplacement(dst, to, size); err != nil {
+		return err
 	}
 	oldKind := c.kindBefore(dst, to)
 	if _, err := c.DB.Copy(from, dst, to); err != nil {

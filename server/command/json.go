@@ -181,6 +181,9 @@ func (c *Ctx) checkJSONGrowth(root json.Value, matches *json.Matches, text []byt
 		case int64(n*len(text)) > c.valueLimit():
 			return errValueExceedsMaxmemory
 		}
+		if err := c.checkGrowth(int64(n * len(text))); err != nil {
+			return err
+		}
 	}
 	if depth := json.Depth(text); depth > 0 && matches.Depth()+levels+depth > json.DepthMax {
 		return resp.Errorf("ERR recursion limit exceeded: the document would have more than %d levels", json.DepthMax)

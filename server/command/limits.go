@@ -21,13 +21,47 @@ func (c *Ctx) valueLimit() int64 {
 	return c.Opt.ValueLimit()
 }
 
-// checkFits refuses a new object that exceeds valueLimit. o may be nil.
+// sizeSamples is the number of elements from which a size is estimated, as in the keyspace's memory accounting.
+const sizeSamples = 5
+
+// checkFits refuses a new object that exceeds valueLimit, or that checkGrowth refuses. o may be nil.
 func (c *Ctx) checkFits(o keyspace.Object) error {
-	const samples = 5 // elements sampled, as in the keyspace's memory accounting
-	if limit := c.valueLimit(); o != nil && limit < math.MaxInt64 && o.MemoryUsage(samples) > limit {
+	limit := c.valueLimit()
+	if o == nil || limit == math.MaxInt64 {
+		return nil
+	}
+	size := o.MemoryUsage(sizeSamples)
+	if err := c.checkGrowth(size); err != nil {
+		return err
+	}
+	if size > limit {
 		return errValueExceedsMaxmemory
 	}
 	return nil
+}
+
+// checkGrowth returns an error if the command may not add n bytes to the dataset. A command that can add far more than
+// the size of its arguments calls it before it changes anything.
+func (c *Ctx) checkGrowth(n int64) error {
+	if c.isUnchecked(n) {
+		return nil
+	}
+	return c.Opt.AdmitGrowth(n)
+}
+
+// checkReplacement is like checkGrowth for a value of n bytes that replaces key in db, if that exists.
+func (c *Ctx) checkReplacement(db *keyspace.DB, key []byte, n int64) error {
+	if c.isUnchecked(n) {
+		return nil
+	}
+	if old, exists := db.Peek(key); exists {
+		n -= old.MemoryUsage(sizeSamples)
+	}
+	return c.checkGrowth(n)
+}
+
+func (c *Ctx) isUnchecked(n int64) bool {
+	return n < keyspace.OwnMin || c.Obey || c.Opt.AdmitGrowth == nil
 }
 
 // workBudget is the work that one command may do, in units of one byte scanned: a few tenths of a second.
@@ -38,4 +72,12 @@ const workBudget = 512 << 20
 func (c *Ctx) spend(work int) bool {
 	c.workSpent += work
 	return c.workSpent <= workBudget || c.Obey
+}
+
+// valueSize estimates the memory of v in bytes.
+func valueSize(v keyspace.Value) int64 {
+	if v.Object != nil {
+		return v.Object.MemoryUsage(sizeSamples)
+	}
+	return int64(len(v.Bytes))
 }

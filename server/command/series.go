@@ -335,10 +335,9 @@ func cmdTSAdd(c *Ctx) error {
 		return nil
 	}
 	// Propagate the command with the resolved timestamp, and reuse its digits for the reply.
-	given, digits := c.Args[2], strconv.AppendInt(c.digits[:0], t, 10)
-	c.Args[2] = digits
-	c.Effect(c.Args...)
-	c.Args[2] = given
+	args, digits := c.editArgs(), strconv.AppendInt(c.digits[:0], t, 10)
+	args[2] = digits
+	c.editedEffect(args)
 	c.Out.Buf = append(append(append(c.Out.Buf, ':'), digits...), '\r', '\n')
 	return nil
 }

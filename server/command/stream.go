@@ -182,10 +182,9 @@ func (c *Ctx) addEffect(s *stream.Stream, id stream.ID, o *addOptions) {
 	b := id.Append(c.Scratch[:0])
 	n := len(b)
 	c.Scratch = o.appendThreshold(b, s)
-	given := c.Args[o.idAt]
-	c.Args[o.idAt] = c.Scratch[:n]
-	c.trimEffect(o, c.Scratch[n:])
-	c.Args[o.idAt] = given
+	args := c.editArgs()
+	args[o.idAt] = c.Scratch[:n]
+	c.trimEffect(args, o, c.Scratch[n:])
 }
 
 // appendThreshold appends the exact MAXLEN or MINID threshold that reproduces the completed trim.
@@ -196,16 +195,12 @@ func (o *addOptions) appendThreshold(dst []byte, s *stream.Stream) []byte {
 	return strconv.AppendInt(dst, int64(s.Len()), 10)
 }
 
-// trimEffect propagates the command, rewriting an approximate trim (~) as an exact one (=).
-func (c *Ctx) trimEffect(o *addOptions, threshold []byte) {
-	if !o.trim.Approx {
-		c.Effect(c.Args...)
-		return
+// trimEffect propagates args, a result of editArgs, rewriting an approximate trim (~) as an exact one (=).
+func (c *Ctx) trimEffect(args [][]byte, o *addOptions, threshold []byte) {
+	if o.trim.Approx {
+		args[o.trimAt-1], args[o.trimAt] = wordEqual, threshold
 	}
-	sign, given := c.Args[o.trimAt-1], c.Args[o.trimAt]
-	c.Args[o.trimAt-1], c.Args[o.trimAt] = wordEqual, threshold
-	c.Effect(c.Args...)
-	c.Args[o.trimAt-1], c.Args[o.trimAt] = sign, given
+	c.editedEffect(args)
 }
 
 // XLEN key
@@ -292,7 +287,7 @@ func cmdXTrim(c *Ctx) error {
 		c.AddDirty(n - 1)
 		if o.trim.Approx && o.mode == noRefMode {
 			c.Scratch = o.appendThreshold(c.Scratch[:0], s)
-			c.trimEffect(&o, c.Scratch)
+			c.trimEffect(c.editArgs(), &o, c.Scratch)
 		}
 	}
 	c.Out.Int(int64(n))

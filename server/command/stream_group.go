@@ -294,7 +294,7 @@ func (c *Ctx) groupIDEffect(key []byte, g *stream.Group) {
 	n := len(b)
 	b = strconv.AppendInt(b, g.EntriesRead, 10)
 	c.Scratch = b
-	args := append(c.claimArgs[:0], wordXGROUP, wordSETID, key, g.Name(), b[:n], wordENTRIESREAD, b[n:])
+	args := append(c.manyArgs[:0], wordXGROUP, wordSETID, key, g.Name(), b[:n], wordENTRIESREAD, b[n:])
 	c.Effect(args...)
 }
 
@@ -312,10 +312,10 @@ func (c *Ctx) claimEffect(key []byte, g *stream.Group, id stream.ID, arg []byte,
 	if arg == nil {
 		arg = b[:idEnd]
 	}
-	c.claimArgs = [14][]byte{wordXCLAIM, key, g.Name(), g.Holder(p).Name(), wordZero, arg,
+	c.manyArgs = [14][]byte{wordXCLAIM, key, g.Name(), g.Holder(p).Name(), wordZero, arg,
 		wordTIME, b[idEnd:timeEnd], wordRETRYCOUNT, b[timeEnd:countEnd],
 		wordFORCE, wordJUSTID, wordLASTID, b[countEnd:]}
-	c.Effect(c.claimArgs[:]...)
+	c.Effect(c.manyArgs[:]...)
 }
 
 // XGROUP HELP

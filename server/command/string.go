@@ -425,6 +425,9 @@ func cmdSetRange(c *Ctx) error {
 // setRange writes patch at offset in the string at key, whose current length is size. It returns the
 // new length.
 func (c *Ctx) setRange(key []byte, exists bool, size, offset int, patch []byte) (int, error) {
+	if err := c.checkGrowth(int64(offset + len(patch) - size)); err != nil {
+		return 0, err
+	}
 	size = max(size, offset+len(patch))
 	if !exists {
 		if err := c.StoreAs(key, nil, keyspace.Raw, keyspace.SetOpt{}); err != nil {

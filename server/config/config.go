@@ -103,6 +103,7 @@ type Config struct {
 	ProtoMaxBulkLen          int64
 	ClientQueryBufferLimit   int64
 	ClientOutputBufferLimits [3]OutputLimit // normal, replica, pubsub
+	FairClientLimits         bool           // maxclients and the memory of clients fall first on the client that uses them up
 	MaxMemoryClients         int64          // bytes; negative is a percentage of maxmemory
 
 	// Memory and expiry.
@@ -443,6 +444,9 @@ const (
 	ShutdownSafe     // refuse while this cluster master has slots
 	ShutdownFailover // promote a replica first
 )
+
+// Persists reports whether the AOF or save points are configured.
+func (c *Config) Persists() bool { return c.AppendOnly || len(c.SavePoints) > 0 }
 
 // RDBPath returns the path of the RDB file.
 func (c *Config) RDBPath() string { return filepath.Join(c.Dir, c.DBFilename) }

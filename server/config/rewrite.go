@@ -54,7 +54,9 @@ func (c *Config) rewritten(f *conf.File, in *included, all bool) []byte {
 		f.Drop(d.name)
 		for n, line := range d.v.lines() {
 			isDefault := n < len(d.def) && line == d.def[n] && d.flags&alwaysWrite == 0
-			f.Put(d.name, d.name+" "+line, all || !isDefault)
+			if all || !isDefault || d.flags&recent == 0 {
+				f.Put(d.name, d.name+" "+line, all || !isDefault)
+			}
 		}
 	}
 	if c.UserLines != nil {

@@ -25,6 +25,7 @@ const (
 	denyLoading                            // CONFIG SET is rejected while loading
 	debugOnly                              // mainly relevant for testing Redis itself
 	alwaysWrite                            // CONFIG REWRITE writes it even when it is the default
+	recent                                 // CONFIG REWRITE deletes its line when it is the default, so that the previous release can read the file
 )
 
 // directives builds the directive table, binds it to the fields of c and sets them to their defaults.
@@ -128,6 +129,7 @@ func (c *Config) limitDirectives() []directive {
 		{name: "client-output-buffer-limit", v: outputLimits(&c.ClientOutputBufferLimits),
 			flags: multiArg},
 		{name: "maxmemory-clients", v: bytesOrPercent(&c.MaxMemoryClients, 0, 100)},
+		{name: "fair-client-limits", v: boolean(&c.FairClientLimits, false), flags: recent},
 	}
 }
 

@@ -75,6 +75,10 @@ type Running struct {
 // Set holds a server's scripts, functions and modules.
 type Set struct {
 	Engine script.Engine // Lua scripts and functions
+	// Adopt, if not nil, is called at the end of a command that has sent a script without an owner. It may evict scripts.
+	Adopt func(*command.Ctx, *script.Script)
+	// AdmitLibrary, if not nil, may refuse the code of FUNCTION LOAD.
+	AdmitLibrary func(ctx *command.Ctx, code []byte) error
 
 	host    Host
 	cfg     *config.Config

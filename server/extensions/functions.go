@@ -64,6 +64,11 @@ func (s *Set) cmdFunctionLoad(ctx *command.Ctx) error {
 		}
 		replace = true
 	}
+	if s.AdmitLibrary != nil {
+		if err := s.AdmitLibrary(ctx, argv[0]); err != nil {
+			return err
+		}
+	}
 	lib, err := s.Engine.Load(argv[0], replace, s.loadDeadline(ctx))
 	if err != nil {
 		return err

@@ -50,8 +50,18 @@ func (s *Set) cmdEval(ctx *command.Ctx) error {
 	if err != nil {
 		return err
 	}
-	return s.runScript(ctx, target{script: sc}, ctx.Args[3:3+keys], ctx.Args[3+keys:])
+	err = s.runScript(ctx, target{script: sc}, ctx.Args[3:3+keys], ctx.Args[3+keys:])
+	s.adopt(ctx, sc)
+	return err
 }
+
+func (s *Set) adopt(ctx *command.Ctx, sc *script.Script) {
+	if sc.Owner == nil && s.Adopt != nil && s.Engine.FindSHA([]byte(sc.SHA)) == sc {
+		s.Adopt(ctx, sc)
+	}
+}
+
+var errScriptTooLarge = resp.Errorf("OOM command not allowed: the script is too large for the script cache; use EVAL, or raise 'maxmemory'")
 
 // SHALength is the length of a script's SHA-1 digest in hexadecimal.
 const SHALength = 40
@@ -81,6 +91,10 @@ func (s *Set) cmdScriptLoad(ctx *command.Ctx) error {
 	sc, err := s.Engine.Compile(ctx.Args[2], true)
 	if err != nil {
 		return err
+	}
+	s.adopt(ctx, sc)
+	if s.Engine.FindSHA([]byte(sc.SHA)) == nil {
+		return errScriptTooLarge
 	}
 	ctx.Out.BulkString(sc.SHA)
 	return nil

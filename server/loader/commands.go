@@ -52,7 +52,7 @@ func (d *decoder) decodeAppendOnly(ctx context.Context) error {
 		p := &d.source.AppendOnly[i]
 		f, err := p.Disk.OpenFile(p.Path, os.O_RDONLY)
 		if errors.Is(err, fs.ErrNotExist) {
-			return fmt.Errorf("Unable to obtain the AOF file %s length. stat: No such file or directory (the manifest names it: %v)", p.Name, err)
+			return aof.DamageError{Err: fmt.Errorf("Unable to obtain the AOF file %s length. stat: No such file or directory (the manifest names it: %v)", p.Name, err)}
 		}
 		if err != nil {
 			return fmt.Errorf("read the append-only file: %w", err)
@@ -124,7 +124,7 @@ func (d *decoder) decodePart(ctx context.Context, p *Part, size int64, done *ato
 			d.send(ctx)
 			return context.Cause(ctx)
 		case bad != nil:
-			return d.partError(p, bad)
+			return aof.DamageError{Err: d.partError(p, bad)}
 		default:
 			return err
 		}

@@ -5,14 +5,13 @@ import (
 	"os"
 	"path/filepath"
 	"syscall"
-	"time"
 
 	"github.com/vedette-ha/vedette/internal/platform/durable"
 	"github.com/vedette-ha/vedette/server/config"
 )
 
-// staleMarkerName is the marker file that identifies an RDB file that lacks writes of the AOF. Without save
-// points, that file dates from the last full sync. A backup that is put in its place has another identity.
+// staleMarkerName is the marker file that identifies an RDB file that lacks writes of the AOF, or with which a
+// cache has run. A backup that is put in its place has another identity.
 const staleMarkerName = "vedette-data.stale"
 
 // rdbAge finds out when the RDB file has become older than the AOF.
@@ -39,7 +38,7 @@ func rdbIdentity(c *config.Config) string {
 
 // noticeRDB is called when the RDB file may be new.
 func (s *Notes) noticeRDB() {
-	if a := s.age; a.changes != nil && s.cfg.AppendOnly {
+	if a := s.age; a.changes != nil {
 		if identity := rdbIdentity(s.cfg); identity != a.identity {
 			a.identity, a.baseline, a.recorded = identity, a.changes(), false
 		}
@@ -53,10 +52,16 @@ func (s *Notes) recordStaleRDB() {
 		return
 	}
 	a.baseline = min(a.baseline, a.changes())
-	if a.recorded = a.changes() > a.baseline; a.recorded {
-		a.file.Put(filepath.Join(s.cfg.Dir, staleMarkerName), []byte(a.identity))
-		s.loop.Go(func() { _ = a.file.Flush() }) // a failure is reported and retried
+	if a.changes() > a.baseline {
+		s.writeStaleMarker()
 	}
+}
+
+func (s *Notes) writeStaleMarker() {
+	a := s.age
+	a.recorded = true
+	a.file.Put(filepath.Join(s.cfg.Dir, staleMarkerName), []byte(a.identity))
+	s.loop.Go(func() { _ = a.file.Flush() }) // a failure is reported and retried
 }
 
 // RejectStaleRDB is called when startup finds no AOF. It keeps the RDB file from being loaded if the marker files
@@ -70,9 +75,7 @@ func (s *Notes) RejectStaleRDB(canResync bool) error {
 	if reason == "" {
 		return nil
 	}
-	kept := s.cfg.RDBPath() + ".replaced-" + time.Now().UTC().Format("20060102-150405")
-	s.log.Warn().Msgf("%s: renaming it to %s, and starting empty", reason, kept)
-	return os.Rename(s.cfg.RDBPath(), kept)
+	return s.renameRDB(reason)
 }
 
 // CheckRDB returns the error with which a server that finds no AOF and cannot resync would exit, or nil.

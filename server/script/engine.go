@@ -32,6 +32,9 @@ type Host interface {
 	Fault(cause any, stack []byte)
 }
 
+// A memoryLimiter is a [Host] that limits the live data of a script, in bytes. Zero leaves the default.
+type memoryLimiter interface{ ScriptMemoryLimit() int }
+
 // Engine runs a server's scripts and functions. It is ready for use once Host is set; interpreters are
 // created lazily.
 type Engine struct {
@@ -101,6 +104,10 @@ func (e *Engine) Call(f *Function, keys, args [][]byte, out *resp.Writer) *Failu
 
 // run calls fn and writes its result to out.
 func (e *Engine) run(vm *lua.State, fn *lua.Function, out *resp.Writer, args ...lua.Value) error {
+	if host, ok := e.Host.(memoryLimiter); ok {
+		vm.SetMemoryLimit(host.ScriptMemoryLimit())
+		defer vm.SetMemoryLimit(0) // the compiler needs the default
+	}
 	err := e.callAndReply(vm, fn, out, args)
 	e.handles.reset()
 	clear(e.args[:cap(e.args)]) // they may point into a large buffer

@@ -102,6 +102,16 @@ func (e *Engine) Load(code []byte, replace bool, poll func() error) (*Library, e
 	return lib, nil
 }
 
+// LibraryBytesWith returns the size of all libraries, and an estimate of it after code has been loaded.
+func (e *Engine) LibraryBytesWith(code []byte) (before, after int) {
+	before = e.libraries.bytes
+	name, _, _ := parseLibraryHeader(string(code)) // Load reports the error
+	if old := e.libraries.byName[name]; old != nil {
+		return before, before + len(code) - len(old.Code)
+	}
+	return before, before + len(code) + scriptOverhead
+}
+
 // reload reruns a library's code after its interpreter was discarded.
 func (e *Engine) reload(lib *Library) error {
 	_, body, err := parseLibraryHeader(lib.Code)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/vedette-ha/vedette/internal/lua"
 	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/internal/rope"
 )
 
 // Conversions: https://redis.io/docs/latest/develop/programmability/lua-api/#data-type-conversion
@@ -166,11 +167,29 @@ type writer struct {
 // pollInterval is the number of tables written between polls of the host.
 const pollInterval = 4096
 
+// replyLimiter is a [resp.Allocator] that limits the size of a reply.
+type replyLimiter interface {
+	// CheckReply returns an error if the reply cannot have n more bytes.
+	CheckReply(n int) error
+}
+
+// fits reports whether a string of n bytes may be written. A table can contain the same long string many times.
+func (w *writer) fits(n int) bool {
+	if w.err == nil && len(w.out.Buf)+n > max(cap(w.out.Buf), rope.Large) {
+		if limiter, ok := w.out.Room.(replyLimiter); ok {
+			w.err = limiter.CheckReply(n)
+		}
+	}
+	return w.err == nil
+}
+
 func (w *writer) value(v lua.Value) {
 	switch v.Type() {
 	case lua.TypeString:
 		s, _ := v.Str()
-		w.out.BulkString(s)
+		if w.fits(len(s)) {
+			w.out.BulkString(s)
+		}
 	case lua.TypeNumber:
 		f, _ := v.Float()
 		w.out.Int(truncate(f))

@@ -1,7 +1,10 @@
 package script
 
 import (
+	"cmp"
 	"container/list"
+	"maps"
+	"slices"
 	"strings"
 
 	"github.com/vedette-ha/vedette/internal/lua"
@@ -12,7 +15,9 @@ import (
 type Script struct {
 	SHA   string // hexadecimal SHA-1 of the source
 	Flags Flags
+	Owner any // identifies the client that first sent it, or nil; set by the server
 
+	usedAt  uint64 // value of scripts.uses at its latest use
 	source  string
 	vm      *lua.State // interpreter that fn was compiled for
 	fn      *lua.Function
@@ -21,6 +26,9 @@ type Script struct {
 
 // Source returns the text of the script.
 func (s *Script) Source() string { return s.source }
+
+// Size returns the bytes that the script counts in [Engine.ScriptBytes].
+func (s *Script) Size() int { return len(s.source) + scriptOverhead }
 
 // scripts is the script cache.
 type scripts struct {
@@ -32,11 +40,12 @@ type scripts struct {
 	lastFound *Script   // most recent FindSHA hit
 	lru       list.List // scripts cached only by EVAL, most recently used first
 	bytes     int       // total size of the sources, with overhead
+	uses      uint64    // number of calls of Used
 	evicted   int       // number of LRU evictions
 }
 
 // maxEvalScripts limits the scripts cached by EVAL, because some applications embed arguments in the
-// script text. Scripts from SCRIPT LOAD are never evicted.
+// script text. Only [Engine.Evict] evicts scripts from SCRIPT LOAD.
 const maxEvalScripts = 500
 
 // scriptOverhead is a script's memory cost beyond its source and bytecode, in bytes.
@@ -79,6 +88,8 @@ func (e *Engine) Compile(source []byte, keep bool) (*Script, error) {
 
 // Used marks s as most recently used.
 func (e *Engine) Used(s *Script) {
+	e.scripts.uses++
+	s.usedAt = e.scripts.uses
 	if s.lruElem != nil {
 		e.scripts.lru.MoveToFront(s.lruElem)
 	}
@@ -137,7 +148,7 @@ func (c *scripts) add(s *Script) {
 		c.bySHA, c.bySource = make(map[string]*Script), make(map[string]*Script)
 	}
 	c.bySHA[s.SHA], c.bySource[s.source] = s, s
-	c.bytes += len(s.source) + scriptOverhead
+	c.bytes += s.Size()
 	s.lruElem = c.lru.PushFront(s)
 	if c.lru.Len() > maxEvalScripts {
 		c.evicted++
@@ -148,8 +159,10 @@ func (c *scripts) add(s *Script) {
 func (c *scripts) remove(s *Script) {
 	delete(c.bySHA, s.SHA)
 	delete(c.bySource, s.source)
-	c.bytes -= len(s.source) + scriptOverhead
-	c.lru.Remove(s.lruElem)
+	c.bytes -= s.Size()
+	if s.lruElem != nil {
+		c.lru.Remove(s.lruElem)
+	}
 	if c.lastFound == s {
 		c.lastFound = nil
 	}
@@ -157,3 +170,23 @@ func (c *scripts) remove(s *Script) {
 
 // Flush empties the script cache.
 func (e *Engine) Flush() { e.scripts = scripts{evicted: e.scripts.evicted} }
+
+// ScriptBytes returns the size of the cached scripts, without their bytecode.
+func (e *Engine) ScriptBytes() int { return e.scripts.bytes }
+
+// ScriptsByAge returns the cached scripts, the least recently used first.
+func (e *Engine) ScriptsByAge() []*Script {
+	return slices.SortedFunc(maps.Values(e.scripts.bySHA), func(a, b *Script) int { return cmp.Compare(a.usedAt, b.usedAt) })
+}
+
+// Evict removes cached scripts. No script may be running.
+func (e *Engine) Evict(all ...*Script) {
+	c := &e.scripts
+	for _, s := range all {
+		c.remove(s)
+	}
+	c.evicted += len(all)
+	if c.vm != nil {
+		c.vm.Count()
+	}
+}

@@ -50,6 +50,7 @@ type follower struct {
 
 	tips          []tip     // what has been spooled, newest first
 	lastTime      time.Time // of the last record
+	unreadable    bool      // the stream cannot be read from the newest tip on, and no new one has been spooled
 	lag           lagMeter
 	checker       *stream.Checker // nil before the first connection
 	loggedBarrier time.Time
@@ -173,6 +174,9 @@ func (f *follower) follow(ctx context.Context, addr string) error {
 		if spoolErr := f.spoolRecords(c, master); spoolErr != nil {
 			return spoolErr
 		}
+		if errors.Is(err, stream.ErrUnreadable) {
+			f.unreadable = true
+		}
 		if master != nil && master.ReplID == c.chain.ID() {
 			f.lag.observe(asked, master.MasterOffset)
 		}
@@ -216,6 +220,9 @@ func (f *follower) connect(ctx context.Context, addr string) (*connection, error
 	o := offer{master.History(), c.server.BacklogStart(), c.server.BacklogBytes, master.Restored}
 	o.Offset = c.server.MasterOffset
 	c.resumption = resumeFrom(f.tips, o)
+	if f.unreadable {
+		c.resumption = o.startAnew(gapUnreadable)
+	}
 	c.visible = c.server.IsMaster() && !c.server.HasObservers()
 	if c.Stream, err = f.source.Stream(ctx, c.server.Addr, master.ReplID, c.offset); err != nil {
 		return nil, err
@@ -278,7 +285,7 @@ func (f *follower) check(ctx context.Context, c *connection, master *source.Stat
 		return errNoSlots
 	case master.ReplID != c.chain.ID():
 		return errMasterChanged
-	case c.Offset() >= master.MasterOffset:
+	case c.Covers(master.MasterOffset):
 		c.progress = asked
 		c.Mark(asked)
 	case asked.Sub(c.progress) > stallTimeout:
@@ -346,6 +353,7 @@ func (f *follower) spoolRecords(c *connection, master *source.State) error {
 	f.tips = slices.DeleteFunc(f.tips, func(t tip) bool { return t.Chain.ID() == newest.Chain.ID() && t.start == newest.start })
 	f.tips = slices.Insert(f.tips[:min(len(f.tips), maxTips-1)], 0, newest)
 	f.lastTime, c.gap = last, ""
+	f.unreadable = false
 	f.mu.Lock()
 	f.recording, f.failure = c.chain.ID(), nil
 	f.mu.Unlock()

@@ -23,6 +23,14 @@ type offer struct {
 	restored    bool // a restore has created its replication ID
 }
 
+const gapUnreadable = "the replication stream was unreadable"
+
+// startAnew returns a resumption at the server's current offset. It claims no ancestors, so that it can only ever
+// continue a snapshot of its own.
+func (o offer) startAnew(gap string) resumption {
+	return resumption{chain: lineage.Root(o.Chain.ID()), offset: o.Offset, start: o.Offset, gap: gap}
+}
+
 // tip is an unbroken recording under one replication ID, from start to the offset of its Dataset.
 type tip struct {
 	lineage.Dataset
@@ -47,8 +55,7 @@ func resumeFrom(tips []tip, master offer) resumption {
 			best.start = t.start
 		}
 	}
-	// A new start claims no ancestors, so that it can only ever continue a snapshot of its own.
-	fresh := resumption{chain: lineage.Root(master.Chain.ID()), offset: master.Offset, start: master.Offset}
+	fresh := master.startAnew("")
 	switch {
 	case len(tips) == 0:
 		fresh.gap = catalog.GapStarted

@@ -7,6 +7,7 @@
 package stream
 
 import (
+	"errors"
 	"fmt"
 	"math"
 	"time"
@@ -27,6 +28,9 @@ const (
 	// maxRetained is the largest buffer kept between segments.
 	maxRetained = 16 << 20
 )
+
+// ErrUnreadable means that the stream cannot be recorded from [Recorder.Offset] on, however often it is sent.
+var ErrUnreadable = errors.New("the replication stream is unreadable")
 
 func limits() resp.Limits {
 	return resp.Limits{BulkMax: MaxTransaction, ArrayMax: math.MaxInt32, InlineMax: 64 << 10}
@@ -80,7 +84,7 @@ type Recorder struct {
 	buf      []byte
 	start    int64
 	complete int // the end of the last whole transaction
-	parsed   int // the end of the last whole command
+	parsed   int // the end of the last whole command or line of padding
 
 	open    transaction // the commands between complete and parsed
 	records []record    // cover buf[:complete]
@@ -106,8 +110,13 @@ func NewRecorder(offset int64, notBefore time.Time) *Recorder {
 	return &Recorder{limits: limits(), db: -1, start: offset, last: notBefore}
 }
 
-// Offset returns the end of the last whole transaction.
+// Offset returns the end of the last whole transaction. Every server can resume the stream there.
 func (r *Recorder) Offset() int64 { return r.start + int64(r.complete) }
+
+// Covers reports whether the records hold every command before offset. Only padding may be missing.
+func (r *Recorder) Covers(offset int64) bool {
+	return r.Offset() >= offset || (!r.open.inMulti && r.start+int64(r.parsed) >= offset)
+}
 
 // Received returns the offset after the last byte added.
 func (r *Recorder) Received() int64 { return r.start + int64(len(r.buf)) }
@@ -120,16 +129,23 @@ func (r *Recorder) Add(p []byte, now time.Time) error {
 	r.buf = append(r.buf, p...)
 	for {
 		args, n, err := r.parser.Next(r.buf[r.parsed:], &r.limits)
+		if err == nil {
+			err = resp.CheckStreamed(args, r.buf[r.parsed:][:n])
+		}
 		switch {
 		case err != nil:
-			return fmt.Errorf("invalid replication stream after offset %d: %w", r.Offset(), err)
+			return fmt.Errorf("%w after offset %d: %w", ErrUnreadable, r.Offset(), err)
 		case n == 0 && len(r.buf)-r.complete > MaxTransaction:
-			return fmt.Errorf("the transaction at offset %d is larger than %d bytes", r.Offset(), MaxTransaction)
+			return fmt.Errorf("%w: the transaction at offset %d is larger than %d bytes", ErrUnreadable, r.Offset(), MaxTransaction)
 		case n == 0:
 			return nil
 		}
 		r.parsed += n
-		if r.command(args); !r.open.inMulti {
+		if len(args) == 0 {
+			continue // padding is recorded with the next command
+		}
+		r.command(args)
+		if !r.open.inMulti {
 			r.commit(catalog.Stamp(now))
 		}
 	}

@@ -2,9 +2,11 @@ package stream
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"io"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -153,5 +155,36 @@ func TestRenamedFlushIsListed(t *testing.T) {
 	}
 	if s, _ := r.Cut(nil); len(s.Flushes) != 1 || s.Flushes[0].Command != "FLUSHDB" || s.Flushes[0].DB != 2 {
 		t.Errorf("flushes: %v", s.Flushes)
+	}
+}
+
+// Wherever a connection to a restarted server ends, the recording continues on a server with the original commands.
+func TestRecordingResumesAtACommand(t *testing.T) {
+	write, control := encode("SET k v"), encode("REPLCONF GETACK *", "PING", "REPLCONF GETACK *")
+	original := slices.Concat(write, control, write)
+	padded := slices.Concat(write, bytes.Repeat([]byte("\n"), len(control)), write)
+	for end := range padded {
+		first := NewRecorder(0, time.Time{})
+		if err := first.Add(padded[:end], time.Now()); err != nil {
+			t.Fatal(err)
+		}
+		if hasAllCommands := end >= len(write) && end <= len(write)+len(control); hasAllCommands && !first.Covers(int64(end)) {
+			t.Errorf("after %d bytes, the recording seems to lag", end)
+		}
+		second := NewRecorder(first.Offset(), time.Time{})
+		err := second.Add(original[first.Offset():], time.Now())
+		if at := first.Offset(); err != nil || (at != 0 && at != int64(len(write))) {
+			t.Errorf("after %d bytes, it resumes at %d: %v", end, at, err)
+		}
+	}
+}
+
+func TestStartInsideACommandIsUnreadable(t *testing.T) {
+	getack := encode("REPLCONF GETACK *")
+	for start := 1; start < len(getack)-len("\r\n"); start++ {
+		r := NewRecorder(0, time.Time{})
+		if err := r.Add(getack[start:], time.Now()); !errors.Is(err, ErrUnreadable) || r.Pending() > 0 {
+			t.Errorf("%q: %d bytes recorded, error %v", getack[start:], r.Pending(), err)
+		}
 	}
 }

@@ -1,7 +1,7 @@
 // Package apply executes the plans of package plan. It observes, runs the first step, waits for its effect, and
 // observes again. It decides nothing about order.
 //
-// Reading order: apply.go (the loop), observe.go and survey.sh, steps.go, hosts.go and sets.go, record.go.
+// Reading order: apply.go (the loop), observe.go and survey.go, step.go (one step), the steps_*.go files, record.go.
 package apply
 
 import (
@@ -14,8 +14,9 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/cli/internal/apply/plan"
+	"github.com/vedette-ha/vedette/cli/internal/gate"
+	"github.com/vedette-ha/vedette/cli/internal/host"
 	"github.com/vedette-ha/vedette/cli/internal/manage"
-	"github.com/vedette-ha/vedette/cli/internal/rolling"
 	"github.com/vedette-ha/vedette/cli/internal/service"
 	"github.com/vedette-ha/vedette/internal/admin"
 	"github.com/vedette-ha/vedette/internal/reference/bundle"
@@ -25,11 +26,13 @@ import (
 // Options configure [Run].
 type Options struct {
 	plan.Goal
-	Policy         rolling.Policy
+	Policy         gate.Policy
+	Pool           *host.Pool
 	BackupFiles    map[string][]byte // for [bundle.Directory.SetBackup]
 	Wait           time.Duration     // limit for each step, counted from its last progress
 	DryRun         bool
 	AcceptOutdated bool
+	Team           *Team // required if the file or the directory has operators
 	// Confirm is called once a plan has been shown. An error ends the run.
 	Confirm  func() error
 	Progress func(line string)
@@ -37,12 +40,13 @@ type Options struct {
 
 // Result says what a run has done. Its field names must not change.
 type Result struct {
-	Changed bool         `json:"changed"` // a step has begun or, in a dry run, would
-	Steps   []plan.Step  `json:"steps"`   // those that have succeeded or, in a dry run, would run
-	Pending []plan.Step  `json:"pending"` // those that are left
-	Drift   []plan.Drift `json:"drift"`
-	Notes   []string     `json:"notes"`
-	Health  string       `json:"health,omitempty"` // as in vedette status
+	Changed bool          `json:"changed"` // a step has begun or, in a dry run, would
+	Steps   []plan.Step   `json:"steps"`   // those that have succeeded or, in a dry run, would run
+	Pending []plan.Step   `json:"pending"` // those that are left
+	Drift   []plan.Drift  `json:"drift"`
+	Effects []plan.Effect `json:"effects"` // the losses that need consent
+	Notes   []string      `json:"notes"`
+	Health  string        `json:"health,omitempty"` // as in vedette status
 }
 
 type executor struct {
@@ -56,14 +60,21 @@ type executor struct {
 	groups   map[string]*manage.Group // by set
 	liveErr  error                    // why state.Live is nil
 
+	router   *host.Router
+	trials   trials
+	copies   copies
 	locks    locks
+	gate     *gate.Gate // that the running step has passed, or nil
 	approved []plan.Step
 }
 
 func newExecutor(d *bundle.Directory, o Options) *executor {
 	o.File = o.File.Anchored(d.Spec.Master)
 	o.LimitForce(&d.Spec)
-	return &executor{Options: o, dir: d, state: plan.State{Spec: d.Spec, Hosts: map[string]plan.Host{}}, surveyed: map[string]bool{}}
+	o.Operator = o.Team.Operator()
+	router := new(host.Router)
+	d.Dial = router.Dial
+	return &executor{Options: o, dir: d, router: router, trials: trials{}, state: plan.State{Spec: d.Spec, Hosts: map[string]plan.Host{}}, surveyed: map[string]bool{}}
 }
 
 var errInterrupted = errors.New("interrupted")
@@ -80,6 +91,7 @@ func Run(ctx context.Context, d *bundle.Directory, o Options) (_ Result, err err
 	defer e.locks.release()
 	if e.state.Record, err = readRecord(d); err == nil {
 		err = e.run(ctx)
+		err = errors.Join(err, e.shareAtEnd(ctx))
 	}
 	return e.result, err
 }
@@ -104,7 +116,7 @@ func converge(ctx context.Context, next func(context.Context) (*plan.Step, error
 
 func (e *executor) run(ctx context.Context) error {
 	e.say("Checking the hosts.")
-	switch err := converge(ctx, e.next, e.step); {
+	switch err := converge(ctx, e.next, e.announce); {
 	case err != nil && e.result.Changed:
 		return fmt.Errorf("%w\nStopped at step %d. Run the command again to continue", err, len(e.result.Steps)+1)
 	case err != nil:
@@ -134,6 +146,11 @@ func (e *executor) next(ctx context.Context) (*plan.Step, error) {
 			return nil, err
 		}
 		step := p.Next()
+		if ids := p.Unaccepted(); len(ids) > 0 {
+			e.result.Pending, e.result.Drift = p.Steps, p.Drift
+			e.show(&p)
+			return nil, consentError(&p)
+		}
 		if e.result.Pending, e.result.Drift = p.Steps, p.Drift; e.approved == nil || step != nil && !e.isApproved(step) {
 			if e.show(&p); step != nil && !e.DryRun {
 				err = e.Confirm()
@@ -149,6 +166,19 @@ func (e *executor) next(ctx context.Context) (*plan.Step, error) {
 	}
 }
 
+func consentError(p *plan.Plan) error {
+	text := "the plan needs your consent, because it"
+	for _, effect := range p.Effects {
+		if !effect.Accepted {
+			text += "\n  " + effect.Text
+		}
+	}
+	return fmt.Errorf("%s\nIf that is intended, add: --accept %s", text, strings.Join(p.Unaccepted(), " --accept "))
+}
+
+// settleWait is how long a process may take to find its place, and a server to free the keys of migrated slots.
+const settleWait = 10 * time.Second
+
 // briefWait covers a failover, or the end of a finding after the last step.
 const briefWait = 30 * time.Second
 
@@ -158,6 +188,7 @@ func (e *executor) plan(ctx context.Context) (p plan.Plan, err error) {
 	if e.result.Changed {
 		limit = e.Wait
 	}
+	began := time.Now()
 	err = service.Await(ctx, "a master", limit, e.detail, func() (bool, error) {
 		if err := e.observe(ctx); err != nil {
 			return true, err
@@ -169,15 +200,26 @@ func (e *executor) plan(ctx context.Context) (p plan.Plan, err error) {
 		switch step := p.Next(); {
 		case len(p.Refusals) > 0:
 			return true, errors.New(strings.Join(p.Refusals, "\n"))
-		case p.Down && e.live == nil && !e.result.Changed:
-			return true, fmt.Errorf("%w\nIf all hosts are lost, rebuild the deployment from a backup with vedette init --rebuild. "+
-				"To start again without any data, first run vedette uninstall --all-hosts --purge", e.liveErr)
-		case p.Down, e.state.Live == nil && step != nil && step.NeedsMaster():
+		case p.Down != "" && e.live == nil && !e.result.Changed:
+			return true, fmt.Errorf("%w\n%s", e.liveErr, p.Down)
+		case p.Down != "", e.state.Live == nil && step != nil && step.NeedsMaster():
 			return false, e.liveErr
+		case time.Since(began) < min(limit/2, settleWait) && e.isUnsettled(&p):
+			return false, errors.New("the deployment is still changing")
 		}
 		return true, nil
 	})
 	return p, err
+}
+
+// isUnsettled reports whether a plan has news that a moment may undo.
+func (e *executor) isUnsettled(p *plan.Plan) bool {
+	if e.result.Changed && len(p.Unaccepted()) > 0 {
+		return true
+	}
+	return slices.ContainsFunc(p.Steps, func(s plan.Step) bool {
+		return s.Action == plan.Reset && !e.isApproved(&s) && !slices.Contains(e.state.Spec.Retired, s.Host) && e.state.RunsOutside(s.Host)
+	})
 }
 
 // isApproved allows for the master to have moved, and for a value to have become known.
@@ -193,7 +235,7 @@ func (e *executor) show(p *plan.Plan) {
 			e.say("\n%s\n  %s", title, strings.Join(lines, "\n  "))
 		}
 	}
-	var steps, drift []string
+	var steps, drift, effects []string
 	for i, step := range p.Steps {
 		if steps = append(steps, fmt.Sprintf("%2d. %v", len(e.result.Steps)+i+1, step)); step.Blocked != "" {
 			steps = append(steps, "    BLOCKED: "+step.Blocked)
@@ -202,7 +244,18 @@ func (e *executor) show(p *plan.Plan) {
 	for _, d := range p.Drift {
 		drift = append(drift, d.String())
 	}
+	for _, effect := range p.Effects {
+		consent := "needs --accept "
+		if effect.Accepted {
+			consent = "accepted: "
+		}
+		effects = append(effects, fmt.Sprintf("%s (%s%s)", effect.Text, consent, effect.ID))
+		if !slices.Contains(e.result.Effects, effect) {
+			e.result.Effects = append(e.result.Effects, effect)
+		}
+	}
 	section(map[bool]string{true: "Plan:", false: "The deployment has changed. New plan:"}[e.approved == nil], steps)
+	section("This plan:", effects)
 	section("Changed outside the file, and kept. Copy these to the file, or restore its values with --overwrite:", drift)
 	section("Notes:", p.Notes)
 	if e.say(""); len(steps) == 0 {
@@ -211,30 +264,23 @@ func (e *executor) show(p *plan.Plan) {
 	e.approved, e.result.Notes = append([]plan.Step{}, p.Steps...), p.Notes
 }
 
-func (e *executor) step(ctx context.Context, step plan.Step) error {
+// announce executes a step, and keeps the result up to date.
+func (e *executor) announce(ctx context.Context, step plan.Step) error {
 	e.say("[%d/%d] %v", len(e.result.Steps)+1, len(e.result.Steps)+len(e.result.Pending), step)
-	if !e.result.Changed {
-		e.publishRosters(ctx, false)
-	}
-	if err := e.beginRecord(ctx, step); err != nil {
-		return err
-	}
-	e.touch(step.Host)
-	if err := e.act(ctx, step); ctx.Err() != nil {
+	err := execute(ctx, e, step)
+	if ctx.Err() != nil {
 		return errInterrupted
 	} else if err != nil {
 		return fmt.Errorf("%v: %w%s", step, err, e.wayBack(step))
 	}
-	e.result.Steps, e.result.Pending = append(e.result.Steps, step), slices.DeleteFunc(e.result.Pending, func(s plan.Step) bool { return s.String() == step.String() })
-	if !e.Uninstall { // the hosts keep their data, so the record must keep them
-		e.state.Record.Complete(step)
-	}
-	return writeRecord(e.dir, e.state.Record)
+	e.result.Steps = append(e.result.Steps, step)
+	e.result.Pending = slices.DeleteFunc(e.result.Pending, func(s plan.Step) bool { return s.String() == step.String() })
+	return nil
 }
 
 // reportHealth prints the health, after a change has had the time to settle.
 func (e *executor) reportHealth(ctx context.Context) error {
-	if e.Uninstall || e.state.Live == nil {
+	if e.Goal.Uninstall || e.state.Live == nil {
 		return nil
 	}
 	var p *admin.Snapshot

@@ -22,6 +22,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/admin"
 	"github.com/vedette-ha/vedette/internal/client"
 	"github.com/vedette-ha/vedette/internal/desired"
+	"github.com/vedette-ha/vedette/internal/info"
 	"github.com/vedette-ha/vedette/internal/reference/bundle"
 	"github.com/vedette-ha/vedette/internal/text/bit"
 )
@@ -38,6 +39,10 @@ func (e *executor) observe(ctx context.Context) error {
 	s.ClientsExpire, s.ClientsReissued = e.dir.ClientCertificates()
 	placed := s.Known(e.File).Placed
 	e.surveyHosts(ctx, placed)
+	if err := cmp.Or(e.trySoftware(ctx), e.observeCopy()); err != nil {
+		return cmp.Or(context.Cause(ctx), err)
+	}
+	e.countPrunable(ctx)
 	if e.liveErr = e.observeProcesses(ctx, placed); ctx.Err() != nil {
 		return errInterrupted
 	}
@@ -52,6 +57,9 @@ func (e *executor) surveyHosts(ctx context.Context, placed []plan.Placement) {
 	var mu sync.Mutex // guards e.state.Hosts
 	group.SetLimit(maxConnections)
 	for _, on := range placed {
+		if on.Role == plan.Member && !on.Manual {
+			e.router.Add(on.Name, e.host(on.Host), on.NAT)
+		}
 		current, seen := e.surveyed[on.Name]
 		if current || on.Manual {
 			continue
@@ -59,7 +67,7 @@ func (e *executor) surveyHosts(ctx context.Context, placed []plan.Placement) {
 		e.surveyed[on.Name] = true
 		group.Go(func() error {
 			var h plan.Host
-			if s, err := e.survey(ctx, on.Host, !seen && !e.Uninstall); err != nil {
+			if s, err := e.survey(ctx, on.Host, !seen && !e.Goal.Uninstall); err != nil {
 				h.Err = strings.ReplaceAll(err.Error(), "\n", " ")
 			} else {
 				h.Survey = s
@@ -125,15 +133,19 @@ func (e *executor) observeProcesses(ctx context.Context, placed []plan.Placement
 		return err
 	}
 	for name, h := range s.Hosts {
-		s.Hosts[name] = plan.Host{Err: h.Err, Survey: h.Survey}
+		s.Hosts[name] = plan.Host{Err: h.Err, Survey: h.Survey, Rejection: e.trials.rejection(h)}
 	}
 	var failures []string
 	access.Sentinels = nil // one that is not installed yet, or no longer, would count as down
-	for _, p := range e.probe(ctx, access, placed...) {
+	probes := e.probe(ctx, access, placed...)
+	if e.router.Prohibited() { // the attempts that found that out were in vain
+		probes = e.probe(ctx, access, placed...)
+	}
+	for _, p := range probes {
 		h := s.Hosts[p.Host()]
 		if p.err == nil {
 			h.Responding++
-		} else if bundle.IsUnreachable(p.err) && !errors.Is(p.err, syscall.ECONNREFUSED) {
+		} else if e.isFiltered(h, p) {
 			h.Filtered = p.Addr + ": " + client.Reason(p.err)
 		}
 		if p.serial > 0 {
@@ -155,6 +167,13 @@ func (e *executor) observeProcesses(ctx context.Context, placed []plan.Placement
 	return err
 }
 
+// isFiltered reports whether a failed probe says nothing about its process. A firewall may also refuse a connection.
+func (e *executor) isFiltered(h plan.Host, p *probe) bool {
+	_, port, _ := net.SplitHostPort(p.Addr)
+	hidden := slices.Contains(h.Listening, int(info.Int(port, 0))) && e.router.Prohibited()
+	return bundle.IsUnreachable(p.err) && (hidden || !errors.Is(p.err, syscall.ECONNREFUSED))
+}
+
 func (e *executor) disconnect() {
 	if e.live != nil {
 		e.live.Close()
@@ -173,7 +192,7 @@ func (e *executor) readLive(ctx context.Context) (live *plan.Live, err error) {
 	if m == nil || !m.Answered {
 		return nil, errors.New(strings.Join(append([]string{"the master does not respond."}, findings(p)...), " "))
 	}
-	live = &plan.Live{Master: hostOf(m.Addr), Zones: map[string]string{}, Up: map[string]int{}, Findings: findings(p),
+	live = &plan.Live{Master: hostOf(m.Addr), Zones: map[string]string{}, Up: map[string]int{}, Voters: map[string]bool{}, Findings: findings(p),
 		Sets: map[string]plan.LiveSet{}, Instances: map[bundle.Instance]plan.ReplicaSet{}}
 	for _, i := range slices.Concat(e.dir.Spec.Instances(), e.dir.Spec.Leaving) {
 		if m := i.MasterIn(p); m != nil {
@@ -192,6 +211,9 @@ func (e *executor) readLive(ctx context.Context) (live *plan.Live, err error) {
 	for i := range p.Sentinels {
 		n := &p.Sentinels[i]
 		live.Up[hostOf(n.Addr)] += bit.Of(n.Up)
+		if n.Voter {
+			live.Voters[hostOf(n.Addr)] = n.Answered
+		}
 		live.Listed, live.Formed = append(live.Listed, hostOf(n.Addr)), live.Formed || n.Leader && len(m.Replicas) > 0
 	}
 	for i := range m.Proxies {
@@ -245,8 +267,9 @@ func (e *executor) readReplicaSet(ctx context.Context, i bundle.Instance, m *adm
 	}
 	if live.Memory += m.Memory; i.Shard > 0 && m.Answered {
 		slots, err := e.countSlots(ctx, m.Addr)
-		r.Slots, r.Responds = slots, err == nil
+		r.Slots, r.Responds, r.Forgotten = slots, err == nil, e.forgottenNodes(ctx, i, m.Addr)
 	}
+	e.readServers(ctx, i, &r)
 	return r
 }
 
@@ -268,6 +291,11 @@ func (e *executor) readValues(ctx context.Context, view *bundle.Spec, master str
 		return live, err
 	}
 	hidden := slices.AppendSeq(slices.Collect(maps.Keys(described.Settings)), maps.Keys(summary.Settings))
+	for _, item := range e.state.Record.Deleted(described, prefix) {
+		if item.Kind == desired.KindSetting {
+			hidden = append(hidden, item.Name)
+		}
+	}
 	server, err := e.live.Server(master).Read(ctx, hidden...)
 	if err != nil || server.Refusal != "" {
 		return live, cmp.Or(err, errors.New("the master does not show them to admin"))
@@ -277,7 +305,11 @@ func (e *executor) readValues(ctx context.Context, view *bundle.Spec, master str
 	for name, u := range server.Users {
 		set.Users[name] = deployfile.RulesOf(u)
 	}
-	live.Values, live.Chosen = set.Values(), chosen(view, summary, &set)
+	live.Values, live.Chosen, live.Defaults = set.Values(), chosen(view, summary, &set), map[string]string{}
+	for name, option := range summary.MasterOptions {
+		live.Defaults[name] = option.Default
+	}
+	live.DerivedLimit = e.derivedLimit(ctx, view, described)
 	wanted, record := described.Values(), e.state.Known(e.File)
 	for item, value := range live.Values {
 		inFile, isWanted := wanted[item]
@@ -301,6 +333,9 @@ func chosen(spec *bundle.Spec, summary desired.Summary, live *deployfile.Set) (i
 	initial, own := deployfile.FromSpec(spec).Set.Settings, spec.Reference(spec.AppliedRevision, nil)
 	for _, s := range own.MasterSettings() {
 		initial[s.Name] = cmp.Or(initial[s.Name], s.Value)
+	}
+	if summary.MasterOptions["confirm-cold-start"].Value == "yes" { // the sentinels set it with a new distant-zones
+		initial["confirm-cold-start"] = cmp.Or(initial["confirm-cold-start"], "yes")
 	}
 	for _, name := range slices.Sorted(maps.Keys(live.Settings)) {
 		_, isChosen := summary.Settings[name]

@@ -5,37 +5,33 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
-	"os"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/vedette-ha/vedette/cli/internal/apply/plan"
-	"github.com/vedette-ha/vedette/cli/internal/manage"
-	"github.com/vedette-ha/vedette/cli/internal/ssh"
-	"github.com/vedette-ha/vedette/internal/platform/fscheck"
 	"github.com/vedette-ha/vedette/internal/reference/bundle"
 )
 
-// This file stores the record, and keeps two runs or two copies of the directory apart.
+// This file stores the record, and stamps the members so that an outdated copy of the directory is recognized.
 
 const (
-	recordFile   = "applied.json" // in the directory; on a member, it holds only the stamp
+	// RecordFile is in the directory once a file has been applied. On a member, it holds only the stamp.
+	RecordFile   = "applied.json"
 	recordFormat = 1
-	lockFile     = "/run/vedette-apply.lock"
+	// teamFormat is that of a record with operators. An older version would change the directory, but not its copies.
+	teamFormat = 2
 )
 
 func readRecord(d *bundle.Directory) (r plan.Record, err error) {
-	text, err := d.OptionalFile(recordFile)
+	text, err := d.OptionalFile(RecordFile)
 	if text == nil {
 		return r, err
 	}
 	if err := json.Unmarshal(text, &r); err != nil {
-		return r, fmt.Errorf("%s: %w", d.File(recordFile), err)
+		return r, fmt.Errorf("%s: %w", d.File(RecordFile), err)
 	}
-	if r.Format > recordFormat {
+	if r.Format > teamFormat {
 		return r, fmt.Errorf("a newer version of Vedette has written %s; use that version", d.Path)
 	}
 	return r, nil
@@ -43,11 +39,14 @@ func readRecord(d *bundle.Directory) (r plan.Record, err error) {
 
 func writeRecord(d *bundle.Directory, r plan.Record) error {
 	r.Format = recordFormat
+	if len(r.Operators) > 0 {
+		r.Format = teamFormat
+	}
 	text, err := json.MarshalIndent(r, "", "  ")
-	if old, _ := d.OptionalFile(recordFile); err != nil || bytes.Equal(old, text) || d.IsNew() {
+	if old, _ := d.OptionalFile(RecordFile); err != nil || bytes.Equal(old, text) || d.IsNew() {
 		return err
 	}
-	return d.WriteFile(recordFile, text)
+	return d.WriteFile(RecordFile, text)
 }
 
 // WasApplied reports whether a file has been applied from the directory.
@@ -66,25 +65,44 @@ func RequireBundles(d *bundle.Directory) error {
 	return writeRecord(d, r)
 }
 
-// beginRecord precedes each step. The directory gets a run's stamp before any host does.
-func (e *executor) beginRecord(ctx context.Context, step plan.Step) error {
+// begin precedes each step. The directory and its copies get a run's stamp before any host does.
+func (e *executor) begin(ctx context.Context, step plan.Step) error {
+	if !e.result.Changed {
+		e.publishRosters(ctx, false)
+	}
+	defer e.touch(step.Host)
 	r := &e.state.Record
 	if *r = e.state.Known(e.File); !e.result.Changed {
 		e.result.Changed, r.Stamp = true, plan.Stamp{Generation: r.Stamp.Generation + 1, By: e.locks.holder}
 	}
 	r.Begin(step, e.dir.Spec.Serial)
-	if err := writeRecord(e.dir, *r); err != nil {
+	if err := e.persist(ctx); err != nil {
 		return err
 	}
 	return e.stampHosts(ctx)
+}
+
+func (e *executor) complete(ctx context.Context, step plan.Step) error {
+	if !e.Goal.Uninstall { // the hosts keep their data, so the record must keep them
+		e.state.Record.Complete(step)
+	}
+	return e.persist(ctx)
+}
+
+// persist writes the record, and lets the other operators continue from it.
+func (e *executor) persist(ctx context.Context) error {
+	if err := writeRecord(e.dir, e.state.Record); err != nil {
+		return err
+	}
+	return e.shareWithMembers(ctx)
 }
 
 func (e *executor) stampHosts(ctx context.Context) error {
 	stamp := e.state.Record.Stamp
 	text, _ := json.Marshal(stamp) // a number and a string
 	for _, member := range e.File.Hosts {
-		if h := e.state.Hosts[member.Name]; h.Bundles[plan.Member].Name != "" && h.Stamp != stamp && !e.Uninstall {
-			if err := e.script(ctx, member, bytes.NewReader(text), `cat >"$1.new"; mv "$1.new" "$1"`, bundle.ConfigDir+"/"+recordFile); err != nil {
+		if h := e.state.Hosts[member.Name]; h.Bundles[plan.Member].Name != "" && h.Stamp != stamp && !e.Goal.Uninstall {
+			if err := e.host(member).WriteFile(ctx, bundle.ConfigDir+"/"+RecordFile, text); err != nil {
 				return fmt.Errorf("%s: %w", member.Name, err)
 			}
 			h.Stamp = stamp
@@ -109,16 +127,6 @@ func (e *executor) finishRecord(ctx context.Context) error {
 	return cmp.Or(writeRecord(e.dir, record), e.stampHosts(ctx))
 }
 
-// clear makes the next installation a first one.
-func (e *executor) clear() error {
-	for i := range e.dir.Spec.Hosts {
-		e.dir.Spec.Hosts[i].Join = false
-	}
-	e.dir.Spec.Leaving, e.dir.Spec.Restored = nil, nil
-	e.state.Record = plan.Record{Stamp: e.state.Record.Stamp}
-	return e.dir.Save(time.Now(), false)
-}
-
 // catchUp makes an outdated directory the current one, which takes new bundles.
 func (e *executor) catchUp() {
 	s := &e.state
@@ -130,53 +138,9 @@ func (e *executor) catchUp() {
 			s.Record.Stamp.Generation, s.Record.Unsaved = h.Stamp.Generation+1, true
 		}
 	}
+	for _, h := range s.Hosts {
+		e.copies.Number = max(e.copies.Number, h.Copy)
+	}
+	s.Copy.Number = e.copies.Number
 	e.AcceptOutdated = false // but not a run that comes after this observation
-}
-
-// locks are held on the members, where every operator's run meets them.
-type locks struct {
-	holder  string
-	lost    map[string]chan error // by host; receives why the lock has ended
-	cancels []context.CancelFunc
-	running sync.WaitGroup
-}
-
-func (l *locks) release() {
-	for _, cancel := range l.cancels {
-		cancel()
-	}
-	l.running.Wait()
-}
-
-// lock locks every member that ssh reaches, and reports whether one was not locked before. All runs use the same
-// order, so one of two succeeds.
-func (e *executor) lock(ctx context.Context) (acquired bool, err error) {
-	l, placed := &e.locks, e.state.Known(e.File).Placed
-	if l.lost == nil {
-		l.lost = map[string]chan error{}
-		l.holder = fmt.Sprintf("%s at %s, from %s (PID %d)", manage.Operator(), time.Now().UTC().Format(time.RFC3339), fscheck.Abs(e.dir.Path), os.Getpid())
-	}
-	slices.SortFunc(placed, func(a, b plan.Placement) int { return cmp.Compare(a.Name, b.Name) })
-	for _, on := range placed {
-		if lost, held := l.lost[on.Name]; on.Role != plan.Member || e.state.Hosts[on.Name].Machine == "" || held && len(lost) == 0 {
-			continue
-		}
-		holdCtx, cancel := context.WithCancel(ctx)
-		locked, lost := make(chan struct{}), make(chan error, 1)
-		l.cancels, l.lost[on.Name], acquired = append(l.cancels, cancel), lost, true
-		host := e.sshTo(on.Host)
-		l.running.Go(func() { lost <- host.Hold(holdCtx, lockFile, l.holder, sync.OnceFunc(func() { close(locked) })) })
-		select {
-		case <-locked:
-			e.touch(on.Name)
-			continue
-		case err = <-lost:
-		case <-time.After(scriptTimeout):
-		}
-		if other, ok := errors.AsType[ssh.LockedError](err); ok {
-			return false, fmt.Errorf("another vedette apply is changing %s: that of %s. Its lock ends with it", on.Name, other.Holder)
-		}
-		return false, fmt.Errorf("lock %s: %w", on.Name, cmp.Or(err, errors.New("no reply")))
-	}
-	return acquired, nil
 }

@@ -18,7 +18,7 @@ import (
 func (e *executor) publishRosters(ctx context.Context, finished bool) {
 	for _, set := range e.dir.Spec.Sets() {
 		group := e.groups[set.Name]
-		if group == nil || e.Uninstall {
+		if group == nil || e.Goal.Uninstall {
 			continue
 		}
 		known := group.Rosters(ctx)

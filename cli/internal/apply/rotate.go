@@ -2,6 +2,7 @@ package apply
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -12,10 +13,17 @@ import (
 	"github.com/vedette-ha/vedette/internal/reference/bundle"
 )
 
-func rotationStep(ctx context.Context, r *rotate.Rotator, step plan.Step) error {
-	return map[plan.Action]func(context.Context) error{
-		plan.BeginRotation: r.Begin, plan.ReissueClients: r.ReissueClients, plan.AdvanceRotation: r.Advance, plan.EndRotation: r.End,
-	}[step.Action](ctx)
+// Rotate runs one part of a rotation.
+func (e *executor) Rotate(ctx context.Context, step plan.Step) error {
+	r, err := rotate.Open(ctx, e.dir, rotate.Options{Kind: e.Rotation.Kind, Wait: min(e.Wait, briefWait), Force: e.AcceptsAny(plan.LockOut), Progress: e.detail})
+	if err != nil {
+		return err
+	}
+	defer r.Close()
+	if err = step.Action.Row().Rotation(r, ctx); errors.As(err, new(rotate.LaggingError)) {
+		err = fmt.Errorf("%w\nAdd its host to the file, install the new bundle from %s there yourself, or add --accept lock-out:HOST", err, e.dir.File("bundles"))
+	}
+	return err
 }
 
 // RotateOptions configure [Rotate].
@@ -63,7 +71,7 @@ func Rotate(ctx context.Context, d *bundle.Directory, o RotateOptions) (lagging 
 	}, func(ctx context.Context, step plan.Step) error {
 		if step.Action != plan.Refresh {
 			advanced, goal.File.Hosts = true, slices.Clone(members)
-			return rotationStep(ctx, r, step)
+			return step.Action.Row().Rotation(r, ctx)
 		}
 		o.Progress("Installing the bundle of " + step.Host + ".")
 		if err := o.Install(ctx, step.Host); err != nil {

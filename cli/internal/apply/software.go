@@ -59,6 +59,7 @@ func Binary(ctx context.Context, path string) (plan.Software, error) {
 		settings[setting.Key] = setting.Value
 	}
 	if s.Arch, s.Version = platform(settings["GOOS"], settings["GOARCH"]), "from "+path; s.Arch != platform(runtime.GOOS, runtime.GOARCH) {
+		s.Foreign = true
 		return s, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, scriptTimeout)

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/x509"
-	_ "embed"
 	"encoding/base64"
 	"encoding/json"
 	"errors"
@@ -16,19 +15,20 @@ import (
 
 	"github.com/vedette-ha/vedette/cli/internal/apply/plan"
 	"github.com/vedette-ha/vedette/cli/internal/deployfile"
+	"github.com/vedette-ha/vedette/cli/internal/operators"
 	"github.com/vedette-ha/vedette/internal/info"
 	"github.com/vedette-ha/vedette/internal/reference/ca"
 )
-
-//go:embed survey.sh
-var surveyScript string
 
 // scriptTimeout limits a script that waits for nothing.
 const scriptTimeout = 2 * time.Minute
 
 // survey describes a host. With checks, it also measures its disk and tries its connections to the members.
 func (e *executor) survey(ctx context.Context, h deployfile.Host, checks bool) (s plan.Survey, err error) {
-	args := []string{e.dir.Spec.ID, "", ""}
+	args := []string{e.dir.Spec.ID, "", "", ""}
+	if i := slices.IndexFunc(e.File.Hosts, func(member deployfile.Host) bool { return member.Name == h.Name }); i >= 0 {
+		args[3] = e.File.DataDirectoryOf(e.File.Hosts[i])
+	}
 	if e.Upgrade && !e.Software.Package {
 		args[1] = "digest"
 	}
@@ -37,7 +37,7 @@ func (e *executor) survey(ctx context.Context, h deployfile.Host, checks bool) (
 		args[2] = "checks"
 		for _, member := range e.File.Hosts {
 			for _, port := range spec.HostPorts(member.Witness) {
-				isNew := !slices.Contains(e.dir.Spec.HostPorts(member.Witness), port)
+				isNew := !slices.Contains(e.dir.Spec.HostPorts(member.Witness), port) || !slices.Contains(e.dir.Spec.HostNames(), member.Name)
 				if port != spec.Ports.Proxy && port != spec.Ports.Dashboard && (e.isMember(h) || !spec.IsBusPort(port)) {
 					args = append(args, fmt.Sprint(map[bool]string{true: "+"}[isNew], member.Name, "/", port))
 				}
@@ -48,7 +48,7 @@ func (e *executor) survey(ctx context.Context, h deployfile.Host, checks bool) (
 	defer cancel()
 	s = plan.Survey{Bundles: map[plan.Role]plan.Installed{}, Units: map[string]plan.Unit{}, Unreachable: map[string]string{}}
 	began := time.Now()
-	err = e.sshTo(h).Run(ctx, nil, func(line string) { readFact(&s, line, began, time.Now()) }, surveyScript, args...)
+	err = e.host(h).Survey(ctx, func(line string) { readFact(&s, e.dir.Spec.ID, line, began, time.Now()) }, args...)
 	if err == nil && s.Machine == "" {
 		err = errors.New("ssh logs in, but does not run commands")
 	}
@@ -61,10 +61,11 @@ func (e *executor) isMember(h deployfile.Host) bool {
 
 // readFact adds a line of survey.sh to s. The host wrote it between the two times. Other lines may come from a
 // login script.
-func readFact(s *plan.Survey, line string, earliest, latest time.Time) {
+func readFact(s *plan.Survey, id, line string, earliest, latest time.Time) {
 	key, value, _ := strings.Cut(line, " ")
 	first, rest, _ := strings.Cut(value, " ")
-	if text := map[string]*string{"machine": &s.Machine, "binary": &s.Binary, "version": &s.Version, "digest": &s.Digest, "rebuild": &s.Rebuild}[key]; text != nil {
+	if text := map[string]*string{"machine": &s.Machine, "binary": &s.Binary, "version": &s.Version, "digest": &s.Digest, "rebuild": &s.Rebuild,
+		"data-directory": &s.DataDirectory, "data-obstacle": &s.DataObstacle}[key]; text != nil {
 		*text = value
 	}
 	if flag := map[string]*bool{"systemd": &s.Systemd, "dpkg": &s.Dpkg, "configured": &s.Configured, "foreign": &s.Foreign, "data": &s.HasData}[line]; flag != nil {
@@ -83,7 +84,8 @@ func readFact(s *plan.Survey, line string, earliest, latest time.Time) {
 	case "unit":
 		fields := info.Map(strings.NewReplacer(" ", "\r\n", "=", ":").Replace(rest))
 		hold, _ := time.ParseDuration(fields["Hold"])
-		s.Units[first] = plan.Unit{Hold: hold, Running: info.Int(fields["MainPID"], 0) > 0, Enabled: fields["UnitFileState"] == "enabled", Stale: fields["Stale"], Port: int(info.Int(fields["Port"], 0))}
+		s.Units[first] = plan.Unit{Hold: hold, Running: info.Int(fields["MainPID"], 0) > 0, Enabled: fields["UnitFileState"] == "enabled", Stale: fields["Stale"],
+			Containers: fields["Containers"], Port: int(info.Int(fields["Port"], 0))}
 	case "bundle":
 		name, encoded, _ := strings.Cut(rest, " ")
 		b := plan.Installed{Name: name}
@@ -94,6 +96,15 @@ func readFact(s *plan.Survey, line string, earliest, latest time.Time) {
 		s.Bundles[plan.Role(first)] = b
 	case "stamp":
 		_ = json.Unmarshal([]byte(value), &s.Stamp) // it is empty before the first change
+	case "copy":
+		var header operators.Header
+		if json.Unmarshal([]byte(value), &header) == nil && header.Deployment == id {
+			s.Copy = header.Number
+		}
+	case "systemd-version":
+		s.SystemdVersion = int(info.Int(value, 0))
+	case "data-size":
+		s.DataSize = info.Int(value, 0) << 10
 	case "disk":
 		s.Disk = info.Int(value, 0) << 10
 	case "memory":

@@ -62,7 +62,7 @@ func outcomeColor(f *admin.Failover) color {
 func summary(f *admin.Failover) string {
 	end := "."
 	if f.Lost > 0 {
-		end += " " + diagnosis.RescueAdvice
+		end += " " + diagnosis.RescueAdvice(f.OverRedis)
 	}
 	if topology.KeepsMaster(f.Outcome) {
 		return diagnosis.Rollback(f.Outcome, f.Old) + ", " + diagnosis.RecordLoss(f.Outcome, f.Lost) + end
@@ -71,11 +71,15 @@ func summary(f *admin.Failover) string {
 	outcome := admin.Printable(diagnosis.DescribeOutcome(f.Outcome))
 	switch {
 	case f.Succeeded():
-		parts = append(parts, fmt.Sprintf("From %s to %s", f.Old, f.New))
+		if f.Old == f.New && f.OverRedis {
+			parts = append(parts, fmt.Sprintf("Promoted %s again", f.New))
+		} else {
+			parts = append(parts, fmt.Sprintf("From %s to %s", f.Old, f.New))
+		}
 		if !f.Started.IsZero() && f.Switched.After(f.Started) {
 			parts = append(parts, fmt.Sprintf("in %s", admin.Span(f.Switched.Sub(f.Started))))
 		}
-		parts = append(parts, diagnosis.Loss(f.Lost))
+		parts = append(parts, f.LossText())
 		if f.Outcome != "done" {
 			parts = append(parts, outcome)
 		}

@@ -149,6 +149,9 @@ func (s Style) master(p *admin.Snapshot, m *admin.Master) []string {
 	if m.Guarantee.Label == diagnosis.CacheGuarantee {
 		lines = append(lines, s.rows(gap, [][]cell{{{"cache", dim}, {m.Guarantee.Detail, plain}}})...)
 	}
+	if m.HasVoters {
+		lines = append(lines, s.rows(gap, [][]cell{{{"guarantee", dim}, {m.Guarantee.Label + ": " + m.Guarantee.Detail, plain}}})...)
+	}
 	if text := diagnosis.DescribeDetection(&m.Detection); text != "" {
 		lines = append(lines, s.rows(gap, [][]cell{{{"detection", dim}, {admin.Printable(text), plain}}})...)
 	}
@@ -261,7 +264,7 @@ func replicaState(r *admin.Replica) cell {
 
 // linkedText is the state of a replica that keeps up. An asynchronous standby is not in the in-sync set.
 func linkedText(r *admin.Replica) string {
-	if r.Async {
+	if r.Async || r.Unfit == topology.WhyOutside {
 		return "online"
 	}
 	return "in sync"
@@ -292,7 +295,7 @@ func lastFailover(now time.Time, m *admin.Master, s Style) string {
 	if fault := f.FaultText(); fault != "" {
 		text += " (the old master " + fault + ")"
 	}
-	return text + ", " + diagnosis.Loss(f.Lost)
+	return text + ", " + f.LossText()
 }
 
 func (s Style) sentinels(p *admin.Snapshot) []string {
@@ -327,6 +330,8 @@ func sentinelState(x *admin.Sentinel) cell {
 		return cell{"down", red}
 	case x.Store != "" && x.Store != "ok": // such a sentinel may also report no-quorum
 		return cell{"disk " + x.Store, red}
+	case x.Passive && !x.Tilt:
+		return cell{"up, passive", green}
 	case x.State == "no-quorum":
 		return cell{"up, no majority", red}
 	case x.State == "forming":

@@ -23,11 +23,7 @@ import (
 // The installed binary has the last word, because it may be another version, and because it starts in the
 // directory to which relative paths refer. startChecker must be called before the process leaves that directory.
 func (p *process) startChecker(b *startcheck.Binary) func(context.Context) error {
-	inv := p.inv
-	if inv.File != "" {
-		inv.File = fscheck.Abs(inv.File)
-	}
-	inv.workDir, inv.Stdin, inv.Options = fscheck.Abs("."), false, p.stdin+"\n"+inv.Options
+	inv := p.nextInvocation()
 	if fscheck.IsPipe(inv.File) {
 		return func(ctx context.Context) error { _, err := b.Check(ctx); return err }
 	}
@@ -50,6 +46,16 @@ func (p *process) startChecker(b *startcheck.Binary) func(context.Context) error
 		}
 		return cmp.Or(err, conflict)
 	}
+}
+
+// nextInvocation returns the invocation of the next start. It must be called before the process changes its directory.
+func (p *process) nextInvocation() Invocation {
+	inv := p.inv
+	if inv.File != "" {
+		inv.File = fscheck.Abs(inv.File)
+	}
+	inv.workDir, inv.Stdin, inv.Options = fscheck.Abs("."), false, p.stdin+"\n"+inv.Options
+	return inv
 }
 
 // beginExitRecord takes over the exit record of the previous run. It must be called before the process changes

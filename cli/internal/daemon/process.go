@@ -63,6 +63,9 @@ type process struct {
 	ready    atomic.Bool // it accepts clients
 	exit     *exits.Record
 	binary   *startcheck.Binary // nil in tests
+	origin   *origin            // nil if the process cannot restart itself
+
+	restarted bool // see restart
 
 	serverCheck   frontend.StartCheck[*server.Config]
 	sentinelCheck frontend.StartCheck[*sentinel.Config]
@@ -92,10 +95,12 @@ func (p *process) run(ctx context.Context) int {
 	p.settings = s
 	p.notifier = systemd.NewNotifier(s.supervised)
 	daemon := daemonFromEnv()
-	if s.daemonize && !p.notifier.Enabled() && daemon == nil {
+	p.restarted = restartedFromEnv()
+	if s.daemonize && !p.notifier.Enabled() && daemon == nil && !p.restarted {
 		return p.detach(ctx)
 	}
 	p.beginExitRecord()
+	p.origin = p.findOrigin()
 	var check func(context.Context) error
 	if p.binary = p.env.binary(); p.binary != nil {
 		check = p.startChecker(p.binary)

@@ -38,10 +38,17 @@ func (s serverPlan) start(_ context.Context, p *process, ready func()) (node, er
 	cfg.OnChange(func() error { p.setTitle(cfg, cfg.Port, shown); return nil }, "proc-title-template")
 	cfg.OnChange(func() error { p.log.SetLevel(cfg.Get("loglevel")[0].Value); return nil },
 		"loglevel")
-	return server.New(server.Options{
+	o := server.Options{
 		Config: cfg, Log: p.log.Logger, Build: p.env.Version, Ready: ready, RoleChanged: p.setLogRole,
-		Turn: p.notifier.Beat, StartupGrace: server.DefaultStartupGrace,
-	})
+		Turn: p.notifier.Beat, StartupGrace: server.DefaultStartupGrace, Restarted: p.restarted,
+	}
+	if p.env.Title != nil {
+		o.Exit = p.exitNow
+	}
+	if p.origin != nil {
+		o.Restart = func() error { return p.restart(p.origin) }
+	}
+	return server.New(o)
 }
 
 // setLogRole updates the role letter in Redis-format log lines.

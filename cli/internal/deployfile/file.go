@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/vedette-ha/vedette/cli/internal/operators"
 	"github.com/vedette-ha/vedette/internal/desired"
 	"github.com/vedette-ha/vedette/internal/reference/bundle"
 	"github.com/vedette-ha/vedette/internal/text/conf"
@@ -32,12 +33,31 @@ type File struct {
 	Ports           bundle.Ports
 	ValidForDays    int
 	Names           []string // added to the hosts' certificates
-	Set             Set      // the first; see [File.Anchored]
+	DataDirectory   string   // of the hosts that name none; empty for the usual one
+	RevertsDeleted  bool     // a deleted line restores the value of a fresh installation
+	Operators       []operators.Key
+	Set             Set // the first; see [File.Anchored]
 	Others          []Set
 }
 
 // Sets returns all sets.
 func (f *File) Sets() []Set { return append([]Set{f.Set}, f.Others...) }
+
+// DataDirectoryOf returns where a host keeps its data, or "" for the usual directory.
+func (f *File) DataDirectoryOf(h Host) string {
+	if dir := cmp.Or(h.DataDirectory, f.DataDirectory); dir != bundle.ServerDir && !h.Witness {
+		return dir
+	}
+	return ""
+}
+
+// MetricsPortOf returns the HTTP port of an instance of s, or 0.
+func (s *Set) MetricsPortOf(i bundle.Instance) int {
+	if s.MetricsPort == 0 {
+		return 0
+	}
+	return s.MetricsPort + i.Shard
+}
 
 // Named returns the set with a name.
 func (f *File) Named(name string) (set Set, exists bool) {
@@ -75,6 +95,9 @@ type Host struct {
 	Port    int    `json:"-"`                // of a local proxy
 	SSH     string `json:"ssh,omitempty"`    // the destination, if it is not Name
 	Manual  bool   `json:"manual,omitempty"` // it has no ssh, so the operator installs its bundles
+
+	DataDirectory string `json:"-"`
+	Containers    string `json:"-"` // further addresses of a local proxy, separated by commas
 }
 
 // Set is a replica set or a sharded cluster.
@@ -84,6 +107,8 @@ type Set struct {
 	Settings map[string]string // of the data servers and the sentinels, by canonical name
 	Users    map[string]string // ACL rules
 	Backup   *Backup
+	// MetricsPort is the HTTP port of its data servers, to which shard N adds N, or 0.
+	MetricsPort int
 }
 
 // Backup says how a set is backed up.
@@ -139,6 +164,26 @@ func (s *Set) Spec() bundle.Set {
 	return set
 }
 
+// WithLine returns set with the configuration lines of a setting replaced by one for value or, if that is nil, deleted.
+func WithLine(set bundle.Set, name string, value *string) bundle.Set {
+	sets := func(position int) func(string) bool {
+		return func(line string) bool {
+			words, _ := conf.SplitArgs(line) // the directory has validated it
+			return len(words) > position && desired.CanonicalName(words[position]) == name
+		}
+	}
+	if desired.IsMasterOption(name) {
+		set.SentinelSettings = slices.DeleteFunc(slices.Clone(set.SentinelSettings), sets(1))
+	} else {
+		set.ServerSettings = slices.DeleteFunc(slices.Clone(set.ServerSettings), sets(0))
+	}
+	if value != nil {
+		alone := (&Set{Name: set.Name, Settings: map[string]string{name: *value}}).Spec()
+		set.ServerSettings, set.SentinelSettings = slices.Concat(set.ServerSettings, alone.ServerSettings), slices.Concat(set.SentinelSettings, alone.SentinelSettings)
+	}
+	return set
+}
+
 // HasLine reports whether the bundles give an item of a set the value.
 func HasLine(set bundle.Set, item desired.Item, value string) bool {
 	alone := (&Set{Name: set.Name, Settings: map[string]string{item.Name: value}}).Spec()
@@ -177,7 +222,7 @@ func SetOf(s bundle.Set) Set {
 		if (name == "save" || name == "client-output-buffer-limit") && value != "" { // their lines accumulate
 			value = strings.TrimSpace(set.Settings[name] + " " + value)
 		}
-		if !desired.IsMasterOption(name) && CheckSetting(name, value) == nil {
+		if !desired.IsMasterOption(name) && checkAllowed(name, value) == nil {
 			set.Settings[name] = value
 		}
 	}

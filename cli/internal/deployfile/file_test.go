@@ -3,6 +3,7 @@ package deployfile
 import (
 	"bytes"
 	"flag"
+	"fmt"
 	"os"
 	"reflect"
 	"strings"
@@ -51,12 +52,59 @@ func TestSpellingsOfOneFile(t *testing.T) {
 	}
 }
 
+func TestSpellingsFromOtherTools(t *testing.T) {
+	want := parse(t, example)
+	for _, replacements := range [][]string{
+		{"4gb", "4 GB"}, {"4gb", "4Gi"}, {"4gb", "4.0GiB"}, {"4gb", "4096Mi"},
+		{"hosts:", "x-all: &all {appendonly: yes, maxmemory: 1gb}\nhosts:", "appendonly: yes}", "<<: *all}"},
+		{"hosts:", "x-a: &a {maxmemory: 4gb, <<: *a}\nx-b: &b {maxmemory: 1gb}\nhosts:", "maxmemory: 4gb, d", "<<: [*a, *b], d"},
+		{"    users:", "    x-owner: [billing]\n    users:"},
+	} {
+		text := strings.NewReplacer(replacements...).Replace(example)
+		got := parse(t, text)
+		if got.Set.Settings["maxmemory"] = strings.ToLower(got.Set.Settings["maxmemory"]); !reflect.DeepEqual(got, want) {
+			t.Errorf("%q: %+v", replacements, got.Set)
+		}
+	}
+	for written, want := range map[string]string{
+		"maxmemory: 1.5gb": "1536mb", "maxmemory: 1.5G": "1500000000", "maxmemory: 1g": "1g", "maxmemory: 1 TB": "1024gb",
+		"save: [3600 1, 300 100]": "3600 1 300 100", "save: [[3600, 1], [300, 100]]": "3600 1 300 100", "save: []": "",
+		"client-output-buffer-limit: [pubsub 1.5gb 8Mi 60]": "pubsub 1536mb 8mb 60",
+	} {
+		name, _, _ := strings.Cut(written, ":")
+		if got, given := parse(t, strings.Replace(example, "maxmemory: 4gb", written, 1)).Set.Settings[name]; got != want || !given {
+			t.Errorf("%s is read as %q", written, got)
+		}
+	}
+	f := parse(t, strings.Replace(example, "14d", "6mo, every: 1m", 1)+"certificates: {valid-for: 1y}")
+	if options := f.Set.Backup.Options; options["keep"] != "180d" || options["every"] != "1m" || f.ValidForDays != 365 {
+		t.Errorf("%v, and %d days", options, f.ValidForDays)
+	}
+}
+
+func TestRepeatedMergesAreReadOnce(t *testing.T) {
+	text := "x-0: &m0 {timeout: 5}\n"
+	for i := range 100 {
+		text += fmt.Sprintf("x-%d: &m%[1]d {<<: [*m%[2]d, *m%[2]d]}\n", i+1, i)
+	}
+	if got := parse(t, text+strings.Replace(example, "appendonly: yes", "<<: *m100", 1)).Set.Settings["timeout"]; got != "5" {
+		t.Errorf("timeout is %q", got)
+	}
+}
+
 func TestErrorsNameTheLine(t *testing.T) {
 	for _, c := range [][3]string{
 		{"applications", "aplications", `line 2: unknown key "aplications"; did you mean "applications"?`},
 		{"maxmemory", "maxmemroy", `line 5: unknown setting "maxmemroy"; did you mean "maxmemory"?`},
 		{"after-milliseconds", "after-miliseconds", `did you mean "down-after-milliseconds"?`},
 		{"keep", "retention", "line 7: unknown key \"retention\"; the keys at this level are host, to"},
+		{"appendonly: yes", "<<: 5", "line 5: << takes a mapping"},
+		{"hosts:", "data-directory: data\nhosts:", "line 1: expected an absolute path"},
+		{"hosts:", "data-directory: /var/lib\nhosts:", "overlaps"},
+		{"hosts:", "operators: [alice]\nhosts:", "line 1: expected a public key"},
+		{"hosts:", "deleted-lines: undo\nhosts:", "expected keep or revert"},
+		{"    users:", "    metrics-port: 6380\n    users:", "port 6380, which is not available"},
+		{"app1.example.com", "{host: app1, container-address: 0.0.0.0}", "line 2: expected the IP address of the containers' bridge"},
 		{"4gb", "lots", `line 5: maxmemory cannot be "lots"`},
 		{"4gb", "", "line 5: the value is missing"},
 		{"4gb", `"1\nport 1"`, "line 5: the value has a line break"},

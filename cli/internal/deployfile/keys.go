@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/netip"
 	"path"
 	"regexp"
 	"slices"
@@ -15,8 +16,10 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/vedette-ha/vedette/cli/internal/operators"
 	"github.com/vedette-ha/vedette/internal/desired"
 	"github.com/vedette-ha/vedette/internal/reference/bundle"
+	"github.com/vedette-ha/vedette/internal/text/conf"
 )
 
 // Checks validate what only the processes' own parsers know. Each may be nil.
@@ -86,6 +89,9 @@ func (p *parser) file() shape {
 		field{"witnesses", "The hosts that run only a sentinel", p.members(true)},
 		field{"applications", "The hosts that run a local proxy", p.applications()},
 		field{"sets", "The replica sets and sharded clusters, by name. Each runs on all hosts", p.sets()},
+		field{"deleted-lines", "revert gives a deleted setting or user the state of a fresh installation. Default: keep", choice(&p.RevertsDeleted, "keep", "revert")},
+		field{"operators", "The age or ssh public keys for which the hosts keep the deployment directory", list(scalar(p.addOperator))},
+		field{"data-directory", "Where the hosts keep their data. Default: " + bundle.ServerDir, dataDirectory(&p.DataDirectory)},
 		field{"binary", "Path of the binary that all hosts must run", text(&p.Binary).then(p.checkSoftware)},
 		field{"package", "Path of the Debian package that all hosts must run", text(&p.Package).then(p.checkSoftware)},
 		field{"ssh", "Overrides your ssh configuration", record(
@@ -96,7 +102,7 @@ func (p *parser) file() shape {
 			field{"server", "Default: 6379", port(&p.Ports.Server, 1024)}, field{"sentinel", "Default: 26379", port(&p.Ports.Sentinel, 1024)},
 			field{"proxy", "Default: 6380", port(&p.Ports.Proxy, 1024)}, field{"dashboard", "Default: 8379", port(&p.Ports.Dashboard, 1024)})},
 		field{"certificates", "Changing this renews them", record(
-			field{"valid-for", "Their lifetime in days. Default: 730d", scalar(p.setLifetime)},
+			field{"valid-for", "Their lifetime, such as 90d or 1y. Default: 730d", scalar(p.setLifetime)},
 			field{"names", "Additional names of the hosts, such as a load balancer's", list(scalar(p.addName))})},
 		field{"directory", "Path of the deployment directory, which holds the secrets. Default: " + DefaultDirectory, text(&p.Directory)},
 	).then(p.checkWhole)
@@ -109,9 +115,61 @@ func (p *parser) checkSoftware() error {
 	return nil
 }
 
-func (p *parser) setLifetime(s string) (err error) {
-	if p.ValidForDays, err = strconv.Atoi(strings.TrimSuffix(s, "d")); err != nil || p.ValidForDays < 1 {
-		return fmt.Errorf("expected a number of days, such as 730d; got %q", s)
+func (p *parser) setLifetime(s string) error {
+	period, err := conf.ParsePeriod(s)
+	if err != nil {
+		period, err = conf.ParsePeriod(s + "d")
+	}
+	p.ValidForDays = int(period / conf.Day)
+	if err != nil || period%conf.Day != 0 {
+		return fmt.Errorf("expected a number of days, such as 730d, or 6mo or 1y; got %q", s)
+	}
+	return nil
+}
+
+func (p *parser) addOperator(s string) error {
+	key, err := operators.ParseKey(s)
+	if err == nil && key.In(p.Operators) {
+		err = fmt.Errorf("the key of %v is listed twice", key)
+	}
+	p.Operators = append(p.Operators, key)
+	return err
+}
+
+// plainPath matches an absolute path that needs no quoting in a unit or a shell.
+var plainPath = regexp.MustCompile(`^(/[A-Za-z0-9_+][A-Za-z0-9_.+-]*)+$`)
+
+func dataDirectory(to *string) shape {
+	return scalar(func(s string) error {
+		switch *to = path.Clean(s); {
+		case !plainPath.MatchString(*to):
+			return fmt.Errorf("expected an absolute path of letters, digits and _ . + -, such as /data/vedette; got %q", s)
+		case strings.HasPrefix(*to, bundle.ServerDir+"/"), strings.HasPrefix(bundle.ServerDir, *to+"/"), strings.HasPrefix(*to, bundle.SentinelDir):
+			return fmt.Errorf("%s overlaps %s or %s", *to, bundle.ServerDir, bundle.SentinelDir)
+		}
+		return nil
+	})
+}
+
+// CheckContainerAddress returns an error unless a local proxy may listen on an address for its host's containers.
+func CheckContainerAddress(s string) error {
+	if ip, err := netip.ParseAddr(s); err != nil || ip.Zone() != "" || (!ip.IsGlobalUnicast() && !ip.IsLinkLocalUnicast()) {
+		return fmt.Errorf("expected the IP address of the containers' bridge, such as 172.17.0.1; got %q", s)
+	}
+	return nil
+}
+
+// checkMetricsPorts returns an error if the HTTP port of a data server has another use.
+func (p *parser) checkMetricsPorts(spec *bundle.Spec) error {
+	used := spec.HostPorts(false)
+	for _, i := range spec.Instances() {
+		set, _ := p.Anchored(spec.Master).Named(i.Set)
+		switch port := set.MetricsPortOf(i); {
+		case port > 65535, slices.Contains(used, port):
+			return fmt.Errorf("the metrics-port of %s gives %s the port %d, which is not available", i.Set, i.Monitored(), port)
+		case port != 0:
+			used = append(used, port)
+		}
 	}
 	return nil
 }
@@ -135,7 +193,7 @@ func (p *parser) checkWhole() error {
 	if err := spec.Validate(); err != nil {
 		return errors.New(strings.Replace(err.Error(), "a --witness, which runs", "listed under witnesses, and then runs", 1))
 	}
-	return nil
+	return p.checkMetricsPorts(&spec)
 }
 
 // destination matches what ssh cannot take for an option, and no ProxyCommand for shell syntax.
@@ -202,12 +260,17 @@ func (p *parser) members(witness bool) shape {
 	var h Host
 	return list(host(&h, field{"zone", "Its availability zone", text(&h.Zone).then(func() error { _, err := bundle.ParseHost("host@" + h.Zone); return err })},
 		field{"nat", "Its address reaches it through NAT", boolean(&h.NAT)},
+		field{"data-directory", "Overrides the key at the top level", dataDirectory(&h.DataDirectory)},
 	).then(func() error { h.Witness = witness; return addHost(&p.Hosts, h) }))
 }
 
 func (p *parser) applications() shape {
 	var h Host
-	return list(host(&h, field{"port", "The loopback port of its proxy. Default: 6379", port(&h.Port, 1024)}).
+	return list(host(&h, field{"port", "The loopback port of its proxy. Default: 6379", port(&h.Port, 1024)},
+		field{"container-address", "A further address of its proxy, for containers, such as 172.17.0.1", list(scalar(func(s string) error {
+			h.Containers = strings.TrimPrefix(h.Containers+","+s, ",")
+			return CheckContainerAddress(s)
+		}))}).
 		then(func() error { return cmp.Or(checkNoZone(&h), addHost(&p.Applications, h)) }))
 }
 
@@ -227,18 +290,13 @@ func (p *parser) sets() shape {
 }
 
 func (p *parser) set(set *Set) shape {
-	kind := shape{object{"enum": []string{"durable", "cache"}}, scalar(func(s string) error {
-		if set.Cache = s == "cache"; !set.Cache && s != "durable" {
-			return fmt.Errorf("expected durable or cache; got %q", s)
-		}
-		return nil
-	}).store}
 	return record(
-		field{"kind", "A cache replicates asynchronously, evicts keys and has no AOF. Default: durable", kind},
+		field{"kind", "A cache replicates asynchronously, evicts keys and has no AOF. Default: durable", choice(&set.Cache, "durable", "cache")},
 		field{"shards", "Makes the set a Redis Cluster. Changing the number reshards it online", number(&set.Shards, "a number of shards", 1, bundle.MaxShards)},
 		field{"port", "Its port on the local proxies. Default: 6379 for the first set, then 6381 and up", port(&set.Port, 1024)},
 		field{"shard-ports", "On the local proxies, shard N has this port plus N. Default: 7000, then 7100 and up", port(&set.ShardPorts, 1024)},
 		field{"server-port", "The port of its data servers, plus N for shard N. Default: 16381 and up; with shards, 17000 and up", port(&set.ServerPort, 1024)},
+		field{"metrics-port", "The HTTP port of its data servers, plus N for shard N. Default: none", port(&set.MetricsPort, 1024)},
 		field{"settings", "Directives of the data servers, and options of SENTINEL SET", p.settings(set)},
 		field{"users", "ACL rules by user name, without passwords", p.users(set)},
 		field{"backup", "Continuous backups", p.backup(set)},
@@ -260,15 +318,18 @@ func (p *parser) settings(set *Set) shape {
 	for _, name := range settingNames() {
 		names[name] = true
 	}
-	return mapping(object{"properties": names, "additionalProperties": scalar(nil).schema}, func(key string) (shape, error) {
+	return mapping(object{"properties": names, "additionalProperties": words(nil).schema}, func(key string) (shape, error) {
 		name := desired.CanonicalName(key)
 		if _, repeated := set.Settings[name]; repeated {
 			return shape{}, fmt.Errorf("%s is given twice", name)
 		}
-		return scalar(func(value string) error {
+		return words(func(value string) error {
 			// Tools that rewrite YAML turn yes into true.
 			if on, isBool := parseBool(value); isBool && p.checkSetting(name, value) != nil {
 				value = map[bool]string{true: "yes", false: "no"}[on]
+			}
+			if respelled := respellSizes(value); p.checkSetting(name, value) != nil && p.checkSetting(name, respelled) == nil {
+				value = respelled
 			}
 			set.Settings[name] = value
 			return p.checkSetting(name, value)
@@ -300,7 +361,7 @@ func (p *parser) backup(set *Set) shape {
 	b := &Backup{Encrypted: true, Options: map[string]string{}}
 	option := func(name, description string) field {
 		return field{name, description, scalar(func(s string) error {
-			b.Options[name] = strings.TrimSpace(b.Options[name] + " " + s)
+			b.Options[name] = strings.TrimSpace(b.Options[name] + " " + respellPeriod(s))
 			if s == "" {
 				return errors.New("the value is empty")
 			}
@@ -321,7 +382,7 @@ func (p *parser) backup(set *Set) shape {
 		field{"to", "s3://bucket/prefix, or a directory of that host", text(&b.To)},
 		field{"encrypt", "Default: true", boolean(&b.Encrypted)},
 		field{"encrypt-to", "Further age public keys", list(option("encrypt-to", "").shape)},
-		option("every", "The period between full backups"), option("keep", "The period that stays restorable, such as 14d"),
+		option("every", "The period between full backups"), option("keep", "The period that stays restorable, such as 14d or 6mo"),
 		option("keep-last", "The least number of backups"), option("keep-daily", "The daily backups to keep"),
 		option("keep-weekly", "The weekly backups to keep"), option("keep-monthly", "The monthly backups to keep"),
 		flag("no-stream", "Do not archive the writes between backups"),

@@ -99,6 +99,16 @@ func boolean(to *bool) shape {
 	}).store}
 }
 
+// choice stores whether the value is the second of two words.
+func choice(isSecond *bool, first, second string) shape {
+	return shape{object{"enum": []string{first, second}}, scalar(func(s string) error {
+		if *isSecond = s == second; !*isSecond && s != first {
+			return fmt.Errorf("expected %s or %s; got %q", first, second, s)
+		}
+		return nil
+	}).store}
+}
+
 // list also accepts a single item.
 func list(item shape) shape {
 	return shape{object{"anyOf": []any{object{"type": []string{"array", "null"}, "items": item.schema}, item.schema}}, func(n *yaml.Node) error {
@@ -121,13 +131,12 @@ func mapping(schema object, valueOf func(key string) (shape, error)) shape {
 		if n.Kind != yaml.MappingNode && !isEmpty(n) {
 			return errors.New(`expected lines of the form "key: value", with a space after the colon`)
 		}
-		lines := map[string]int{}
-		for pair := range slices.Chunk(n.Content, 2) {
+		pairs, err := pairsOf(n, map[*yaml.Node]bool{})
+		if err != nil {
+			return err
+		}
+		for pair := range slices.Chunk(pairs, 2) {
 			key := pair[0]
-			if first, repeated := lines[key.Value]; repeated {
-				return at(key, fmt.Errorf("%q is already given in line %d", key.Value, first))
-			}
-			lines[key.Value] = key.Line
 			value, err := valueOf(key.Value)
 			if err == nil {
 				err = value.read(pair[1])
@@ -139,6 +148,72 @@ func mapping(schema object, valueOf func(key string) (shape, error)) shape {
 		return nil
 	}}
 }
+
+// pairsOf returns the keys and values of a mapping, followed by those that its merge key adds. It skips the mappings
+// in seen, which have added theirs, so that neither a cycle nor repetition makes it slow.
+func pairsOf(n *yaml.Node, seen map[*yaml.Node]bool) (pairs []*yaml.Node, err error) {
+	seen[n] = true
+	lines := map[string]int{}
+	var merged []*yaml.Node
+	for pair := range slices.Chunk(n.Content, 2) {
+		key, value := pair[0], cmp.Or(pair[1].Alias, pair[1])
+		if first, repeated := lines[key.Value]; repeated {
+			return nil, at(key, fmt.Errorf("%q is already given in line %d", key.Value, first))
+		}
+		lines[key.Value] = key.Line
+		switch {
+		case key.ShortTag() != "!!merge":
+			pairs = append(pairs, pair...)
+		case value.Kind == yaml.SequenceNode:
+			merged = value.Content
+		default:
+			merged = pair[1:]
+		}
+	}
+	for _, source := range merged {
+		other := cmp.Or(source.Alias, source)
+		if other.Kind != yaml.MappingNode {
+			return nil, at(source, errors.New("<< takes a mapping, such as *defaults, or a list of them"))
+		} else if seen[other] {
+			continue
+		}
+		inherited, err := pairsOf(other, seen)
+		if err != nil {
+			return nil, err
+		}
+		for pair := range slices.Chunk(inherited, 2) {
+			if _, overridden := lines[pair[0].Value]; !overridden {
+				pairs, lines[pair[0].Value] = append(pairs, pair...), pair[0].Line
+			}
+		}
+	}
+	return pairs, nil
+}
+
+// words is a scalar that may also be written as a list, whose items spaces then separate. They may be lists too.
+func words(store func(string) error) shape {
+	var parts []string
+	one, collect := scalar(store), scalar(func(s string) error { parts = append(parts, s); return nil })
+	return shape{object{"anyOf": []any{one.schema, object{"type": "array"}}}, func(n *yaml.Node) error {
+		if n.Kind != yaml.SequenceNode {
+			return one.store(n)
+		}
+		parts = nil
+		if len(n.Content) > maxWords {
+			return fmt.Errorf("the list has more than %d items", maxWords)
+		}
+		if err := list(list(collect)).store(n); err != nil {
+			return err
+		}
+		return store(strings.Join(parts, " "))
+	}}
+}
+
+// maxWords is far above the length of any setting. Aliases could otherwise square that of the file.
+const maxWords = 100
+
+// extension begins the keys that a record ignores. As in Docker Compose, they hold anchors.
+const extension = "x-"
 
 // A field is a key of a record.
 type field struct {
@@ -154,9 +229,11 @@ func record(fields ...field) shape {
 		schema := maps.Clone(f.schema)
 		keys, schema["description"], properties[f.key] = append(keys, f.key), f.description, schema
 	}
-	return mapping(object{"properties": properties, "additionalProperties": false}, func(key string) (shape, error) {
+	return mapping(object{"properties": properties, "patternProperties": object{"^(" + extension + "|<<$)": true}, "additionalProperties": false}, func(key string) (shape, error) {
 		if i := slices.Index(keys, key); i >= 0 {
 			return fields[i].shape, nil
+		} else if strings.HasPrefix(key, extension) {
+			return shape{store: func(*yaml.Node) error { return nil }}, nil
 		}
 		return shape{}, unknown("key", key, keys, "the keys at this level are "+strings.Join(keys, ", "))
 	})

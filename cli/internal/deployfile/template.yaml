@@ -6,6 +6,14 @@
 # The private directory with the CA and the passwords.
 directory: {{quote .}}
 {{- end}}
+{{- if .RevertsDeleted}}
+
+# Deleting a setting or a user undoes it, so the deployment follows a git revert.
+deleted-lines: revert
+{{- end}}
+
+# With the public keys of your team, the hosts keep the secrets, encrypted for them.
+# operators: ["ssh-ed25519 AAAA... alice", "age1... bob"]
 
 # Each runs a data server and a sentinel: HOST or HOST@ZONE.
 hosts:

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 
 	"github.com/vedette-ha/vedette/internal/desired"
 	"github.com/vedette-ha/vedette/internal/reference"
@@ -32,12 +33,22 @@ func settingNames() []string {
 // CheckSetting returns an error unless the file may give a setting this value. name is canonical. It accepts
 // any value of a sentinel option.
 func CheckSetting(name, value string) error {
-	switch {
-	case desired.IsMasterOption(name):
+	if desired.IsMasterOption(name) {
 		return nil
+	}
+	if err := checkAllowed(name, value); err != nil {
+		return err
+	}
+	_, err := load(name, value)
+	return err
+}
+
+// checkAllowed is like CheckSetting for a value that a server has accepted.
+func checkAllowed(name, value string) error {
+	switch _, known := directives()[name]; {
 	case isSecret(name):
 		return fmt.Errorf("%s is a secret, which does not belong in this file; the deployment directory has the passwords", name)
-	case len(config.New().Get(name)) == 0:
+	case !known && len(config.New().Get(name)) == 0:
 		return unknown("setting", name, settingNames(), "vedette config get '*' lists the settings")
 	case bundle.IsReserved(name):
 		return fmt.Errorf("%s cannot be given as a setting, because Vedette derives it from the other keys", name)
@@ -46,8 +57,7 @@ func CheckSetting(name, value string) error {
 	case name == "maxmemory" && strings.HasPrefix(value, "auto"):
 		return errors.New("omit maxmemory to have it derived from the hosts' memory")
 	}
-	_, err := load(name, value)
-	return err
+	return nil
 }
 
 // load returns a setting as CONFIG GET shows it, after a configuration line for each of values.
@@ -73,10 +83,26 @@ func load(name string, values ...string) (string, error) {
 	return "", nil
 }
 
+// Default returns the value of a data server's setting without any configuration.
+func Default(name string) string { return directives()[name].value }
+
 // IsImmutable reports whether a data server reads a setting only when it starts.
-func IsImmutable(name string) bool {
-	return slices.ContainsFunc(config.Directives(), func(d config.Directive) bool { return d.Name == name && d.Immutable })
+func IsImmutable(name string) bool { return directives()[name].immutable }
+
+type directive struct {
+	value     string
+	immutable bool
 }
+
+var directives = sync.OnceValue(func() map[string]directive {
+	table, defaults := map[string]directive{}, config.New()
+	for _, d := range config.Directives() {
+		for _, pair := range defaults.Get(d.Name) {
+			table[d.Name] = directive{pair.Value, d.Immutable}
+		}
+	}
+	return table
+})
 
 // Satisfies reports whether giving an item the value from the file would leave its live value unchanged.
 func Satisfies(item desired.Item, live, value string) bool {

@@ -51,6 +51,9 @@ func (h Host) entry() string {
 	if h.NAT {
 		more += ", nat: true"
 	}
+	if h.DataDirectory != "" {
+		more += ", data-directory: " + h.DataDirectory
+	}
 	if more == "" {
 		return name
 	}
@@ -137,6 +140,10 @@ func copyKey(to, from *yaml.Node, path []string) {
 			}
 		}
 		return nil
+	}
+	if to.Kind == yaml.AliasNode { // its anchor may have other uses
+		alias := *to
+		*to = yaml.Node{Kind: yaml.MappingNode, Content: []*yaml.Node{{Kind: yaml.ScalarNode, Tag: "!!merge", Value: "<<"}, &alias}}
 	}
 	target, source := valueOf(to), valueOf(from)
 	switch {

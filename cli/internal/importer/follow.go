@@ -240,6 +240,10 @@ func (f *follower) readSnapshots(w []io.Writer, links []*conn, fail func(error))
 func (f *follower) receive(ctx context.Context, i int, stream *splitter, pending *queue) error {
 	for {
 		b, err := stream.next()
+		if errors.Is(err, errUnreadable) { // a partial resync would send the same bytes again
+			pending.put(ctx, entry{err: err})
+			<-ctx.Done() // apply reports it, once it has invalidated the checkpoint
+		}
 		if err != nil {
 			return err
 		}
@@ -259,6 +263,8 @@ func (f *follower) apply(ctx context.Context, r *router, pending *queue) error {
 		for more := true; more; more = !pending.empty() && r.size < maxBatchBytes {
 			if e, ok := pending.take(ctx); !ok {
 				return nil
+			} else if e.err != nil {
+				return f.invalidate(ctx, e.err)
 			} else if err := r.add(e); err != nil {
 				return f.invalidate(ctx, err)
 			}

@@ -194,7 +194,7 @@ func (v *Survey) checkDatabases(masters shards, source, target int64) {
 			}
 		}
 	}
-	remedy := fmt.Sprintf("create the target with vedette init --server-setting 'databases %d', or add that line to the "+
+	remedy := fmt.Sprintf("give the target the setting databases: %d in vedette.yaml and run vedette apply, or add that directive to the "+
 		"configuration file of each of its servers and restart them", max(source, highest+1))
 	switch {
 	case target == 0, v.TargetShards > 0: // migration.Check names the databases that shards lack

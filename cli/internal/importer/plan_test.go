@@ -10,7 +10,7 @@ func TestCheckDatabases(t *testing.T) {
 		used       string
 		configured int64
 		want       []string
-	}{{"db15", 16, nil}, {"db15", 32, []string{"warning"}}, {"db16", 32, []string{"blocker"}}, {"db20", 0, []string{"'databases 21'"}}} {
+	}{{"db15", 16, nil}, {"db15", 32, []string{"warning"}}, {"db16", 32, []string{"blocker"}}, {"db20", 0, []string{"databases: 21 in vedette.yaml"}}} {
 		var v Survey
 		v.checkDatabases(shards{{fields: fields{"db0": "keys=1", c.used: "keys=1"}}}, c.configured, 16)
 		var got []string

@@ -102,6 +102,8 @@ type splitter struct {
 	inMulti bool
 }
 
+var errUnreadable = errors.New("invalid replication stream")
+
 const readSize = 256 << 10
 
 func streamLimits() *resp.Limits {
@@ -112,9 +114,15 @@ func streamLimits() *resp.Limits {
 func (s *splitter) next() (b batch, err error) {
 	for end := 0; ; {
 		args, n, err := s.parser.Next(s.buf[s.parsed:], streamLimits())
+		if err == nil {
+			err = resp.CheckStreamed(args, s.buf[s.parsed:][:n])
+		}
 		switch {
 		case err != nil:
-			return b, fmt.Errorf("invalid replication stream: %w", err)
+			return b, fmt.Errorf("%w: %w", errUnreadable, err)
+		case n > 0 && len(args) == 0: // no batch ends in padding
+			s.parsed += n
+			continue
 		case n > 0:
 			s.parsed += n
 			if b.writes = s.note(args) || b.writes; !s.inMulti {
@@ -138,9 +146,6 @@ func (s *splitter) next() (b batch, err error) {
 
 // note tracks the database and transactions, and reports whether a command may change data.
 func (s *splitter) note(args [][]byte) bool {
-	if len(args) == 0 {
-		return false
-	}
 	if s.inspect != nil {
 		s.inspect(args)
 	}
@@ -161,6 +166,7 @@ type entry struct {
 	size     int // in the stream
 	db       int // selected at its end
 	commands []byte
+	err      error // the stream is unreadable from here on
 }
 
 const (

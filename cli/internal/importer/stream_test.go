@@ -2,6 +2,7 @@ package importer
 
 import (
 	"bytes"
+	"errors"
 	"io"
 	"math/rand/v2"
 	"strings"
@@ -18,7 +19,7 @@ type randomReads struct {
 
 func (r randomReads) Read(p []byte) (int, error) { return r.Reader.Read(p[:1+r.rand.IntN(60)]) }
 
-// However the stream arrives, batches keep its length, end between transactions, and know their database.
+// However the stream arrives, batches keep its length, end between transactions and not in padding, and know their database.
 func TestSplitter(t *testing.T) {
 	for seed := range uint64(200) {
 		r := rand.New(rand.NewPCG(seed, 0))
@@ -26,6 +27,7 @@ func TestSplitter(t *testing.T) {
 		dbAt, db := map[int]int{}, 0
 		for range 30 {
 			unit := [][]string{{"SET k v"}, {"PUBLISH __sentinel__:hello x"}, {"SELECT 2"}, {"MULTI", "INCR n", "SELECT 5", "INCR n", "EXEC"}}[r.IntN(4)]
+			stream = append(stream, strings.Repeat("\n", 40*r.IntN(2))...)
 			for _, line := range unit {
 				if stream = resp.AppendCommandString(stream, strings.Fields(line)...); strings.HasPrefix(line, "SELECT") {
 					db = int(line[7] - '0')
@@ -43,6 +45,15 @@ func TestSplitter(t *testing.T) {
 		}
 		if !bytes.Equal(got, bytes.ReplaceAll(stream, []byte("__sentinel__"), []byte("__migrated__"))) {
 			t.Fatalf("seed %d: got %q", seed, got)
+		}
+	}
+}
+
+func TestSplitterRejectsAStartInsideACommand(t *testing.T) {
+	for _, stream := range []string{"PLCONF\r\n$6\r\nGETACK\r\n", "\r\n$4\r\nPING\r\n", "*\r\n"} {
+		s := &splitter{r: strings.NewReader(stream)}
+		if b, err := s.next(); !errors.Is(err, errUnreadable) {
+			t.Errorf("%q: batch %q, error %v", stream, b.data, err)
 		}
 	}
 }

@@ -38,6 +38,9 @@ func (o *Options) installations() (list []installation) {
 
 // clientManifest returns the path of the manifest of a local proxy or a backup.
 func (o *Options) clientManifest(p service.Process) string {
+	if plain := filepath.Join(o.Root, bundle.ProxyConfigDir, p.Instance, plainManifestFile); p.Role == service.Proxy && exists(plain) {
+		return plain
+	}
 	if p.Role == service.Proxy {
 		return filepath.Join(o.Root, bundle.ProxyConfigDir, p.Instance, bundle.ApplicationManifestFile)
 	}
@@ -52,6 +55,9 @@ func (o *Options) instances(role string) (names []string) {
 		patterns[o.Root+bundle.Instance{ID: "*"}.Dir()] = exists
 	} else {
 		patterns[o.clientManifest(all)] = exists
+	}
+	if role == service.Proxy {
+		patterns[filepath.Join(o.Root, bundle.ProxyConfigDir, "*", plainManifestFile)] = exists
 	}
 	for pattern, ours := range patterns {
 		prefix, suffix, _ := strings.Cut(pattern, "*")

@@ -240,6 +240,11 @@ func (in *proxyInstaller) writeFiles(ctx context.Context) error {
 			return err
 		}
 	}
+	return in.installUnit(ctx)
+}
+
+// installUnit installs the binary, and creates or updates the proxy's unit.
+func (in *proxyInstaller) installUnit(ctx context.Context) error {
 	binary, err := in.ensureBinary(false)
 	if err == nil && !exists(in.unitPath(in.process())) {
 		err = in.writeUnit(in.process(), func(u *systemd.Unit) { in.adaptUnit(u, binary) })

@@ -51,7 +51,7 @@ func (o *Options) updateProxyUnit(p service.Process) error {
 	if err != nil {
 		return err
 	}
-	template, err := o.unitTemplate(service.Proxy)
+	template, err := o.UnitTemplate(service.Proxy)
 	if err != nil {
 		return err
 	}

@@ -2,6 +2,7 @@ package install
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -150,6 +151,9 @@ func (o *Options) installedBinary() string {
 	return ""
 }
 
+// Binary returns the path at which units find the binary. It may not exist yet.
+func (o *Options) Binary() string { return cmp.Or(o.installedBinary(), o.Root+defaultBinary) }
+
 // ensureBinary returns the binary that units should run. It installs the running one if the host has none,
 // or with replace.
 func (o *Options) ensureBinary(replace bool) (string, error) {
@@ -170,8 +174,8 @@ func (o *Options) unitPath(p service.Process) string {
 // unitHeader marks the units that this package may update and remove.
 const unitHeader = "# Written by vedette install.\n"
 
-// unitTemplate returns a role's unit in deploy/systemd.
-func (o *Options) unitTemplate(role string) (systemd.Unit, error) {
+// UnitTemplate returns a role's unit in deploy/systemd.
+func (o *Options) UnitTemplate(role string) (systemd.Unit, error) {
 	text, err := fs.ReadFile(o.Units, service.Process{Role: role}.Unit()+".service")
 	if err != nil {
 		return systemd.Unit{}, err
@@ -181,7 +185,7 @@ func (o *Options) unitTemplate(role string) (systemd.Unit, error) {
 
 // writeUnit writes the unit of p: the one in deploy/systemd for its role, after adapt.
 func (o *Options) writeUnit(p service.Process, adapt func(*systemd.Unit)) error {
-	unit, err := o.unitTemplate(p.Role)
+	unit, err := o.UnitTemplate(p.Role)
 	if err != nil {
 		return err
 	}

@@ -103,6 +103,21 @@ func (g *Group) NoLoss(ctx context.Context) bool {
 	return err == nil && state.Text() != ""
 }
 
+// LosesPersistence returns the address of a server that would be left without persistence by settings, or "".
+func (g *Group) LosesPersistence(ctx context.Context, settings map[string]string) string {
+	_, aof := settings["appendonly"]
+	_, save := settings["save"]
+	if !aof && !save {
+		return ""
+	}
+	for _, s := range slices.Concat(g.Read(ctx).Sets...) {
+		if desired.EndsPersistence(s.Settings, settings) {
+			return s.Addr
+		}
+	}
+	return ""
+}
+
 // Operator returns who runs this program, as user@host.
 func Operator() string {
 	name := strconv.Itoa(os.Getuid())

@@ -63,7 +63,7 @@ func (r *Rotator) connect(ctx context.Context) error {
 	for _, addr := range known {
 		switch host, _, _ := net.SplitHostPort(addr); {
 		case slices.Contains(spec.Retired, host):
-			return fmt.Errorf("the sentinels still list the retired host %s; run vedette init --remove %[1]s first", host)
+			return fmt.Errorf("the sentinels still list the retired host %s; first run vedette apply, or vedette init --remove %[1]s", host)
 		case !r.Force && !slices.Contains(r.servers(), addr) && !slices.Contains(r.sentinels(), addr):
 			return fmt.Errorf("the sentinels list %s, which is not in %s and would be locked out; remove it, or add --force and update it yourself", addr, r.dir.Path)
 		}
@@ -101,7 +101,7 @@ func (r *Rotator) HostSerials(ctx context.Context) (map[string]int, error) {
 		}
 	}
 	if len(failures) > 0 {
-		return nil, fmt.Errorf("a rotation needs every host, but:\n  %s\nFix that, or replace a lost host with vedette init --replace", strings.Join(failures, "\n  "))
+		return nil, fmt.Errorf("a rotation needs every host, but:\n  %s\nFix that, or replace a lost host in vedette.yaml, or with vedette init --replace", strings.Join(failures, "\n  "))
 	}
 	return serials, nil
 }
@@ -155,7 +155,7 @@ func (r *Rotator) dashboardRejects(ctx context.Context, host string) bool {
 		return false
 	}
 	request.SetBasicAuth("admin", r.dir.Secrets[reference.Dashboard])
-	web := http.Client{Timeout: access.Timeout, Transport: &http.Transport{TLSClientConfig: access.Sentinel.TLS.Clone(), DisableKeepAlives: true}}
+	web := http.Client{Timeout: access.Timeout, Transport: &http.Transport{TLSClientConfig: access.Sentinel.TLS.Clone(), DisableKeepAlives: true, DialContext: r.dir.Dial}}
 	response, err := web.Do(request)
 	if err != nil {
 		return false

@@ -1,5 +1,5 @@
-// Package service runs the commands that start and restart data servers, sentinels and proxies: systemctl,
-// locally or through ssh, or an operator's template for another service manager.
+// Package service names the processes of a deployment and their units, runs programs and operators' templates on
+// this machine, and waits for their effect. Package host reaches other machines.
 package service
 
 import (
@@ -12,7 +12,6 @@ import (
 	"os/exec"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 )
@@ -55,6 +54,14 @@ func (p Process) Host() string {
 // the network, and a template may pass them through several shells, where no quoting would be safe.
 var inert = regexp.MustCompile(`^[A-Za-z0-9_:][A-Za-z0-9_.:-]*$`)
 
+// CheckInert returns an error unless a user name or a host is safe to pass to a program.
+func CheckInert(what, value string) error {
+	if !inert.MatchString(value) {
+		return fmt.Errorf("%q is not a %s", value, what)
+	}
+	return nil
+}
+
 // placeholder also matches ${name}, which belongs to the shell.
 var placeholder = regexp.MustCompile(`\$?\{[a-z]+\}`)
 
@@ -80,55 +87,6 @@ func Expand(template string, p Process) (command string, err error) {
 		return value
 	})
 	return command, err
-}
-
-// Manager builds the commands for one service manager.
-type Manager struct {
-	Template string // the restart command; empty selects systemd
-	SSHUser  string
-}
-
-// RestartCommand returns the shell command that restarts p.
-func (m Manager) RestartCommand(ctx context.Context, p Process) (string, error) {
-	if m.Template != "" {
-		return Expand(m.Template, p)
-	}
-	return m.systemctl(ctx, p, "restart {service}")
-}
-
-// systemctl returns the command that runs systemctl as root on p's host.
-func (m Manager) systemctl(ctx context.Context, p Process, args string) (string, error) {
-	command := "systemctl " + args
-	switch local := IsLocal(ctx, p.Host()); {
-	case m.SSHUser != "" && !inert.MatchString(m.SSHUser):
-		return "", fmt.Errorf("%q is not a user name", m.SSHUser)
-	case local && os.Geteuid() != 0:
-		command = "sudo -n " + command
-	case !local:
-		user := ""
-		if m.SSHUser != "" {
-			user = m.SSHUser + "@"
-		}
-		command = "ssh -o BatchMode=yes -o ConnectTimeout=10 " + user + `{host} '$([ $(id -u) = 0 ] || echo sudo -n) ` + command + "'"
-	}
-	return Expand(command, p)
-}
-
-// Check verifies that systemd can be reached on p's host, and that its unit runs the process pid. It
-// cannot check a template.
-func (m Manager) Check(ctx context.Context, p Process, pid int) error {
-	if m.Template != "" {
-		return nil
-	}
-	command, err := m.systemctl(ctx, p, "show --property MainPID {service}")
-	if err != nil {
-		return err
-	}
-	out, err := Run(ctx, "sh", "-c", command)
-	if err == nil && !slices.Contains(strings.Fields(out), "MainPID="+strconv.Itoa(pid)) {
-		err = fmt.Errorf("the unit %s does not run this process (PID %d)", p.Unit(), pid)
-	}
-	return err
 }
 
 // IsLocal reports whether host is, or resolves to, an address of this host.

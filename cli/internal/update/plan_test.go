@@ -119,3 +119,22 @@ func TestPlanFollowsNoLossMode(t *testing.T) {
 		}
 	}
 }
+
+// An existing deployment gets fair-client-limits on the servers that know it, and stays incomplete beside an older one.
+func TestPlanEnablesFairLimits(t *testing.T) {
+	const name = "fair-client-limits"
+	for want, known := range map[string]bool{"+ data server a:1: set " + name + " yes": true, "! data server a:1: too old for " + name + "; upgrade first": false} {
+		w := newWorld()
+		w.from.Without = reference.FairLimits
+		w.to.Without = 0
+		for _, setting := range w.from.ServerSettings() {
+			w.server.options[setting.Name] = desired.Option{Value: setting.Value}
+		}
+		if known {
+			w.server.options[name] = desired.Option{Value: "no", Default: "no"}
+		}
+		if lines := w.lines(); !slices.Contains(lines, want) {
+			t.Errorf("no %q in %q", want, lines)
+		}
+	}
+}

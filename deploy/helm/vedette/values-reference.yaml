@@ -20,6 +20,7 @@ server:
     client-list-without-permission: own
     config-get-without-permission: public
     # See docs/reference/defaults.md.
+    fair-client-limits: "yes"
     repl-backlog-size: 16777216
     repl-diskless-sync-delay: 0
     client-output-buffer-limit: normal 0 0 0 slave 268435456 67108864 3600 pubsub 33554432 8388608 60

@@ -42,6 +42,7 @@ noLoss:
 server:
   replicas: 3 # including the master
   appendonly: true
+  allowNoPersistence: false # lets an upgrade remove both the AOF and the save points
   appendfsync: always # with everysec, no-loss mode needs an operator after all servers crash
   # More redis.conf directives. A list becomes one line for each element.
   #   maxmemory: 1gb
@@ -51,7 +52,7 @@ server:
     enabled: true # false is for caches: a replaced pod starts empty
     size: 10Gi
     storageClass: ""
-  resources: # a new release derives maxmemory from limits.memory, or else from the smallest node
+  resources: # a new release derives maxmemory from limits.memory, or else from the smallest node, and from the volume
     requests: {cpu: 100m, memory: 256Mi}
   minReadySeconds: 15 # the pause between servers in a rolling update
   terminationGracePeriodSeconds: 900 # for a planned failover and the final save

@@ -38,6 +38,9 @@ func roleChange(rs *monitor.ReplicaSet, n *monitor.Server, addr info.Addr, rewri
 		}
 		return cmds
 	}
+	if rs.Agreed.Voting != nil && !n.Info.Vedette {
+		return fencedRoleChange(rs, n, rs.Shown(addr))
+	}
 	s := rs.Settings()
 	cmds := Replication(rs, n, addr)
 	if !addr.IsZero() {
@@ -185,4 +188,9 @@ func AbortFailover(rs *monitor.ReplicaSet, n *monitor.Server) [][]string {
 		return nil
 	}
 	return [][]string{{rs.Settings().Command("FAILOVER"), "ABORT"}}
+}
+
+// KillScript returns the commands that end a script or function that has not written. One of them fails.
+func KillScript(rs *monitor.ReplicaSet) [][]string {
+	return [][]string{{rs.Settings().Command("SCRIPT"), "KILL"}, {rs.Settings().Command("FUNCTION"), "KILL"}}
 }

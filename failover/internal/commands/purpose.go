@@ -23,6 +23,10 @@ const (
 	PurposeCopies      Purpose = "copies"       // NOLOSS SET, or OFF
 	PurposeGuard       Purpose = "guard"        // SLAVEOF GUARD
 	PurposeRelease     Purpose = "release"      // SLAVEOF GUARD OFF, right before a Disconnect
+	PurposeQuarantine  Purpose = "quarantine"   // SLAVEOF QUARANTINE
+	PurposePark        Purpose = "park"         // SLAVEOF an address that refuses connections
+	PurposeCheck       Purpose = "check"        // CLIENT KILL without a match, which shows the permission
+	PurposeAdmit       Purpose = "admit"        // SLAVEOF the master, before a Redis server becomes a voter
 	PurposeShard       Purpose = "shard"        // CLUSTER LEAD to a shard's master, CLUSTER FOLLOW to a new replica
 )
 

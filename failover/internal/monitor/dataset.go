@@ -16,6 +16,7 @@ type Data struct {
 	Anonymous bool
 	Member    bool // belongs to this replica set, even if its replication IDs do not show it
 	served    bool // a master that accepted writes before the sentinels confirmed it
+	parked    bool // it has served no client since it was loaded
 }
 
 // DatasetOf returns the replication history and offset that an INFO reply describes.
@@ -34,7 +35,8 @@ func DatasetOf(i *info.Server) lineage.Dataset {
 // DataOf returns the dataset that n last reported.
 func (rs *ReplicaSet) DataOf(n *Server) Data {
 	h := Data{Dataset: DatasetOf(&n.Info), Keys: n.Info.Keys,
-		Member: n.InSync || n.Info.Guard == lineage.GuardRefusing, served: n.Info.Guard == lineage.GuardUnconfirmed}
+		Member: n.InSync || n.Info.Guard == lineage.GuardRefusing || n.Info.Parked(),
+		served: n.Info.Guard == lineage.GuardUnconfirmed, parked: n.Info.Parked()}
 	if l := rs.Agreed.Lineage; l != nil {
 		stillReplica := n.Info.Role == info.RoleSlave && n.WasReplica
 		h.Chain, h.Member = h.Chain.Graft(l.Chain), h.Member || stillReplica
@@ -61,6 +63,10 @@ func (rs *ReplicaSet) InLineage(d lineage.Dataset) bool {
 func (rs *ReplicaSet) Newer(a, b Data) bool {
 	l := rs.Agreed.Lineage
 	switch {
+	case b.parked && b.Empty && a.Anonymous:
+		return true // even if the Raft log says that the set is empty: it may not have its first writes yet
+	case b.parked && b.Anonymous && !a.parked && rs.InLineage(a.Dataset) && a.Contains(l.DatasetAt(l.Settled)):
+		return true // an AOF may lack its last second, and nothing is gained by waiting for it
 	case a.Anonymous || b.Anonymous: // only key counts can be compared
 		if rs.InLineage(a.Dataset) {
 			guarded := rs.Settings().EmptyMasterGuard && b.Keys < a.Keys

@@ -89,14 +89,21 @@ func (d degradedLink) stalledSince() (since time.Time, stalled bool) {
 		case !d.isStalled(n):
 			return since, false
 		default:
-			// After a wider partition, n gets time to reconnect.
-			began := clock.Later(n.beats.at.Add(-n.beats.last.LinkStall), n.beats.resumedAt.Add(maxBeatRedial))
-			began = clock.Later(began, n.beats.link.outsideAt) // it can rejoin before it reports the end of a stall
-			since, stalled = clock.Later(since, began), true
+			since, stalled = clock.Later(since, n.beats.stalledSince()), true
 		}
 	}
 	stalled = stalled && d.fastVerdictsAllowed() && d.Agreed.FailoverIsLossless() && d.linkBackoff.left(d.Now()) == 0
 	return clock.Later(since, d.evidenceValidSince()), stalled
+}
+
+// stalledSince returns when the stall that an in-sync replica reports began to count against the master.
+func (b *heartbeats) stalledSince() time.Time {
+	began := clock.Later(b.at.Add(-b.last.LinkStall), b.link.outsideAt) // it can rejoin before it reports the end of a stall
+	if b.link.outsideAt.Before(b.resumedAt) {
+		// After a wider partition, the replica gets time to reconnect. One that has rejoined since then needs none.
+		return clock.Later(began, b.resumedAt.Add(maxBeatRedial))
+	}
+	return began
 }
 
 // eitherMayContinue reports whether the in-sync set has two members, and needs only one.
@@ -104,10 +111,15 @@ func (d degradedLink) eitherMayContinue() bool {
 	return d.Agreed.NoLossEnforced() && d.Settings().MinCopies() == 1 && len(d.Agreed.Safety.Set) == 2
 }
 
-// hasGoodLink reports whether this sentinel's link to n loses few packets, and has carried large ones since t.
+// hasGoodLink reports whether this sentinel's link to n loses few packets, and has carried large ones during the
+// stall that began at t.
 func (d degradedLink) hasGoodLink(n *Server, t time.Time) bool {
-	return n.beats.link.probedAt.After(t) && n.beats.link.isGood(d.Now())
+	return n.beats.link.probedAt.After(surelyStalled(t)) && n.beats.link.isGood(d.Now())
 }
+
+// surelyStalled returns when a stall had certainly begun. Heartbeats date it only to within one interval, and a reply
+// from just before it proves nothing.
+func surelyStalled(since time.Time) time.Time { return since.Add(beatInterval) }
 
 // awaitsVerdict reports whether the last replica, stalled since the given time, must stay in the in-sync set for a
 // failover. A sentinel with a bad link to either server may be at the faulty end itself, so it gives the others time
@@ -144,6 +156,7 @@ func (d degradedLink) isRunningReplica(n *Server) bool {
 func (w *Watch) probeLinks() {
 	d := degradedLink{w.ReplicaSet}
 	since, stalled := d.stalledSince()
+	since = surelyStalled(since)
 	if !stalled || !w.Now().After(since) {
 		return
 	}

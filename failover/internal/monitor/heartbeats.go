@@ -37,6 +37,8 @@ type heartbeats struct {
 	// foundSilent is set if the process that sent last was then found silent, and no wider partition
 	// explains that.
 	foundSilent bool
+	// excusedUntil is when a request was last running that may delay the reply to PING beyond down-after.
+	excusedUntil time.Time
 }
 
 func (b *heartbeats) subscribed() bool { return !b.at.IsZero() }
@@ -52,6 +54,7 @@ func (w *Watch) Heartbeat(n *Server, b *info.Beat) (relevant bool) {
 			"ms, the wait is now", state.Milliseconds(w.SilentWait()), "ms")
 	}
 	master, wasSuspected := old.master, n.stillSilent() || w.suspectedByHeartbeats()
+	namesRequest := b.Request.ID != "" || old.last.Request.ID != ""
 	if b.Master != old.last.Master {
 		master, _ = info.ParseAddr(b.Master) // the zero address matches no master
 	}
@@ -67,14 +70,14 @@ func (w *Watch) Heartbeat(n *Server, b *info.Beat) (relevant bool) {
 		old.link.noteBeat(w.Now().Sub(old.at)-(w.mon.clock.Stalled()-old.stalled), w.Now())
 	}
 	n.beats = heartbeats{last: *b, master: master, at: w.Now(), stalled: w.mon.clock.Stalled(), resumedAt: resumedAt,
-		link: old.link, failingSince: failingSince}
+		link: old.link, failingSince: failingSince, excusedUntil: w.excusedUntil(n, b)}
 	if !w.isWitness(n) {
 		n.beats.link.outsideAt = w.Now()
 	}
 	if b.LinkStall > 0 {
 		w.probeLinks()
 	}
-	return wasSuspected || w.suspectedByHeartbeats()
+	return namesRequest || wasSuspected || w.suspectedByHeartbeats()
 }
 
 func (rs *ReplicaSet) suspectedByHeartbeats() bool {

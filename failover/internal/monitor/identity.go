@@ -140,9 +140,10 @@ func similarCount(keys, known int64) bool {
 	return known > 0 && 10*max(keys-known, known-keys) <= known
 }
 
-// followsOurs reports whether n replicates from a member or former master of its replica set.
+// followsOurs reports whether n replicates from a member or former master of its replica set, or is parked and so
+// waits for the sentinels.
 func (rs *ReplicaSet) followsOurs(n *Server) bool {
-	return rs.AnyOfOurs([]info.Addr{n.Info.MasterAddr}) || rs.WasMaster(n.Info.MasterAddr)
+	return n.Info.Parked() || rs.AnyOfOurs([]info.Addr{n.Info.MasterAddr}) || rs.WasMaster(n.Info.MasterAddr)
 }
 
 // AnyOfOurs reports whether one of addrs belongs to a member of the replica set.

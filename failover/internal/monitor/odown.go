@@ -58,6 +58,36 @@ func (rs *ReplicaSet) ReportsDown(s *PeerView, now time.Time) (until time.Time, 
 	return until, now.Before(until)
 }
 
+// maxPeerDelay is how long a peer may leave a PING without a reply, and still count as responsive.
+const maxPeerDelay = 500 * time.Millisecond
+
+// Opinions sorts the other sentinels by their view of the master.
+type Opinions struct {
+	Down     int      // how many report it down
+	CanPause []string // the responsive voters among those that still have a working connection to it
+	NotDown  []string // the responsive voters that do not report it down, and may reach some server
+}
+
+// PeerOpinions returns the other sentinels' views of the master.
+func (rs *ReplicaSet) PeerOpinions() (o Opinions) {
+	for _, s := range rs.PeerViews {
+		p := s.Peer
+		_, down := rs.ReportsDown(s, rs.Now())
+		if down {
+			o.Down++
+		}
+		overdue := !p.AwaitingSince.IsZero() && rs.Now().Sub(p.AwaitingSince) > maxPeerDelay
+		switch {
+		case !p.Voter, !p.Up, s.SDown.Down, overdue:
+		case down && rs.Now().Before(s.canPauseUntil):
+			o.CanPause = append(o.CanPause, p.ID)
+		case !down && (p.Reachable > 0 || !rs.mon.ReportsReachability(p)):
+			o.NotDown = append(o.NotDown, p.ID)
+		}
+	}
+	return o
+}
+
 // Report notifies the peers when the master goes down, every AskPeriod while it is down, and once when
 // it recovers. Redis Sentinels are polled instead.
 func (w *Watch) Report() {
@@ -107,6 +137,7 @@ type DownReport struct {
 	Addr      info.Addr
 	Epoch     uint64 // config epoch
 	Down      bool
+	CanPause  bool // the master accepts no new connections, but responds on the peer's
 	Solicited bool // a reply to SENTINEL IS-MASTER-DOWN-BY-ADDR, which has no epoch
 }
 
@@ -123,6 +154,9 @@ func (w *Watch) PeerReport(s *PeerView, r DownReport) {
 	case !s.reportedDown && w.Master.AwaitingSince.IsZero():
 		// The master replies to us, so its INFO may show why the peer considers it down.
 		w.RequestInfo(w.Master)
+	}
+	if r.CanPause {
+		s.canPauseUntil = w.Now().Add(2 * w.Timers().AskPeriod)
 	}
 	s.reportedDown, s.reportedAt, s.reportedAddr, s.reportedEpoch = r.Down, w.Now(), r.Addr, r.Epoch
 }

@@ -49,10 +49,15 @@ type PeerView struct {
 	reportedAt    time.Time
 	reportedAddr  info.Addr
 	reportedEpoch uint64
+	canPauseUntil time.Time // when its last report with DownReport.CanPause expires
 	askDue        time.Time // next AskMasterDown
 
 	contact    contact
 	verifiedAt time.Time // when it last replied "down" to AskMasterDown
+
+	// The config epoch in its last hello message.
+	announcedEpoch uint64
+	announcedAt    time.Time
 }
 
 // LinkID returns the identity of the link to p.
@@ -82,6 +87,7 @@ func (mon *Monitor) RegisterPeer(in PeerInfo) {
 		p = mon.addPeer(in.ID)
 	}
 	p.Foreign, p.Registered, p.Refusal, p.AtOurAddr = in.Foreign, true, in.Refusal, in.AtOurAddr
+	p.Voter = mon.isVoter(p)
 	p.masters = slices.Clone(in.Masters)
 	if !in.Addr.IsZero() && in.Addr != p.Addr {
 		p.Addr = in.Addr
@@ -103,7 +109,7 @@ func (mon *Monitor) RaftChanged(raft RaftStatus) (former []string) {
 	}
 	for _, p := range mon.Peers {
 		knownOnlyAsVoter := p.Voter && !p.Registered && p.Addr.IsZero()
-		if p.Voter = slices.Contains(raft.Voters, p.ID); p.Voter {
+		if p.Voter = mon.isVoter(p); p.Voter {
 			for _, w := range mon.watches {
 				w.ensurePeerView(p)
 			}
@@ -112,6 +118,11 @@ func (mon *Monitor) RaftChanged(raft RaftStatus) (former []string) {
 		}
 	}
 	return former
+}
+
+// isVoter reports whether p is a Raft voter. A Redis Sentinel that has taken over a voter's ID is not.
+func (mon *Monitor) isVoter(p *Peer) bool {
+	return !p.Foreign && slices.Contains(mon.raft.Voters, p.ID)
 }
 
 // RemovePeer disconnects a sentinel and deletes its state. It reports whether the sentinel was known.
@@ -316,6 +327,13 @@ func (mon *Monitor) ReportsReachability(p *Peer) bool {
 	return p.Voter && p.Up && mon.clock.Now().Sub(p.reachableAt) < reachabilityTTL
 }
 
+// FollowedSince reports whether the sentinel id is this one, or has taken it for its Raft leader since t. Only
+// followers report how many servers they reach.
+func (rs *ReplicaSet) FollowedSince(id string, t time.Time) bool {
+	p := rs.FindPeer(id)
+	return id == rs.Raft().ID || (p != nil && p.Voter && p.reachableAt.After(t))
+}
+
 // BestConnectedPeer returns the voter with the highest recent reachable node count, or nil.
 func (mon *Monitor) BestConnectedPeer() (best *Peer) {
 	for _, p := range mon.Peers {
@@ -346,8 +364,8 @@ func (w *Watch) ensurePeerView(p *Peer) {
 	}
 }
 
-// OutnumbersForeign reports whether the live Raft voters outnumber the live Redis Sentinels of the set. If
-// not, failovers are left to the Redis Sentinels.
+// OutnumbersForeign reports whether the live Raft voters outnumber the live Redis Sentinels of the set, and
+// can keep them from electing a leader. If not, failovers are left to the Redis Sentinels.
 func (rs *ReplicaSet) OutnumbersForeign() bool {
 	ours, foreign := 1, 0
 	for _, s := range rs.PeerViews {
@@ -359,5 +377,5 @@ func (rs *ReplicaSet) OutnumbersForeign() bool {
 			ours++
 		}
 	}
-	return ours > foreign
+	return ours > foreign && rs.BlocksRedisElection(func(*PeerView) bool { return true })
 }

@@ -179,7 +179,7 @@ func (rs *ReplicaSet) mayPublishOn(n *Server) bool {
 	switch {
 	case n.Probe && !n.FromConfig, rs.supervision.standby:
 	// A failover may have paused the server's writes, and PUBLISH would block the link.
-	case InFailover(&n.Info), c != nil && c.Manual && n == rs.Master, n.checks.failing && rs.Claim() != nil:
+	case InFailover(&n.Info), c != nil && c.MayPauseMaster() && n == rs.Master, n.checks.failing && rs.Claim() != nil:
 	// Another deployment's sentinels could take the message for a failover of theirs.
 	case rs.followsOutsider(n) && (n == rs.Master || rs.JoinedOtherDeployment(n) != ""), rs.WrongAddress(n) != "":
 	default:

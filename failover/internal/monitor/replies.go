@@ -43,7 +43,9 @@ func (w *Watch) PingReply(n *Server, r Reply) (killScript bool) {
 		n.Rebooted = false
 	}
 	busyTooLong := r == ReplyBusy && !w.Now().Before(n.AwaitingSince.Add(w.Settings().DownAfter))
-	if killScript = busyTooLong && !n.ScriptKillSent && !w.ObserveOnly(); killScript {
+	named := w.RunningRequest(n) != nil && w.Replicated().Formed() // package containment kills it
+	killScript = busyTooLong && !named && !n.ScriptKillSent && !w.ObserveOnly()
+	if killScript {
 		n.ScriptKillSent = true
 	}
 	return killScript

@@ -49,6 +49,7 @@ type Server struct {
 	Rebooted        bool
 	rebootedAt      time.Time
 	ScriptKillSent  bool
+	KillRefusal     string    // its error reply to CLIENT KILL, in no-loss mode over Redis
 	NoLossInfoAt    time.Time // when Info.NoLoss was received
 
 	LoadingAt   time.Time // when its INFO last showed that it was loading

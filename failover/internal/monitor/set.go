@@ -157,7 +157,7 @@ func (rs *ReplicaSet) Unconfirmed() bool {
 		return false
 	}
 	if l == nil {
-		return in.Role == info.RoleMaster
+		return in.Role == info.RoleMaster || in.Parked()
 	}
 	return l.RunID != in.RunID
 }

@@ -24,6 +24,15 @@ func (rs *ReplicaSet) ForeignSupervised(n *Server) bool {
 	}
 }
 
+// HighestKnownTerm returns the highest no-loss term that n has seen. A fenced replica, which refuses to
+// replicate, reports that term minus one in INFO.
+func (n *Server) HighestKnownTerm() uint64 {
+	if noLoss := &n.Info.NoLoss; noLoss.Fenced && n.Info.Role == info.RoleSlave {
+		return noLoss.Term + 1
+	}
+	return n.Info.NoLoss.Term
+}
+
 // AheadOfLog reports whether n has a no-loss term or in-sync set that this sentinel cluster issued and
 // then lost from its Raft log, as in a disk rollback.
 func (rs *ReplicaSet) AheadOfLog(n *Server) bool {

@@ -10,7 +10,10 @@ import (
 // it also acts on no timeout until tilt mode ends, but only where a needless failover could lose writes.
 
 // Tilted reports whether tilt mode suspends timeouts and failovers for this replica set.
-func (rs *ReplicaSet) Tilted() bool { return rs.mon.clock.InTilt() && !rs.Agreed.FailoverIsLossless() }
+func (rs *ReplicaSet) Tilted() bool {
+	losslessOverRedis := rs.Agreed.Voting != nil && rs.Agreed.Voting.Kept
+	return rs.mon.clock.InTilt() && !rs.Agreed.FailoverIsLossless() && !losslessOverRedis
+}
 
 // evidenceValidSince returns the earliest start of a wait, which is zero outside tilt mode.
 func (rs *ReplicaSet) evidenceValidSince() time.Time { return rs.mon.clock.TiltSince() }

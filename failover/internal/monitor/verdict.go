@@ -18,6 +18,7 @@ import (
 //	disk          the master waits for its disk; a replica's works     disk-down-after-milliseconds
 //	disk-error    the master's writes fail; a replica's disk works     silent-down-after-milliseconds
 //	busy          heartbeats or -BUSY, but no valid reply to PING      down-after-milliseconds
+//	              or heartbeats name a long request (requests.go)      the same, or its exemption
 //	unresponsive  no valid reply to PING                               down-after-milliseconds
 //
 // A pause that the master's last heartbeat has announced is added to the waits for silent and isolated.
@@ -42,8 +43,14 @@ func (rs *ReplicaSet) Suspect(n *Server) Suspicion {
 	if polled.Verdict == topology.VerdictExited {
 		return polled // an operator may have allowed time for a restart
 	}
+	if polled.Verdict != topology.VerdictNone && !n.SDown.Down {
+		polled.Since = clock.Later(polled.Since, n.beats.excusedUntil)
+	}
 	if polled.Verdict == topology.VerdictUnresponsive && rs.beating(n) && n.beats.last.Busy > 0 {
 		polled.Verdict = topology.VerdictBusy
+	}
+	if r := rs.RunningRequest(n); r != nil {
+		polled = rs.suspectRequest(n, r, polled)
 	}
 	return firstDue(rs.suspectHeartbeats(n), polled)
 }

@@ -136,7 +136,7 @@ func (w *Watch) SwitchMaster() {
 			w.ReplicaEvent(Notice, "+slave", n.ID.Addr)
 		}
 	}
-	if c := w.Claim(); c != nil && c.Manual {
+	if c := w.Claim(); c != nil && c.MayPauseMaster() {
 		// Delay the hello message: the old master's writes may still be paused, and PUBLISH would block.
 		former.helloDue = now.Add(w.Timers().PublishPeriod)
 	}

@@ -46,7 +46,7 @@ func (rc *Reconciler) Reclaim(processID string) state.Body {
 	}
 	// Any server may have joined the in-sync set and then continued alone, unless a master knows that none has.
 	mayMissLoneMaster := record.Settings.PreferConsistency && !enough(all)
-	current := slices.DeleteFunc(slices.Clone(witnesses), func(n *monitor.Server) bool { return highestKnownTerm(n) < top })
+	current := slices.DeleteFunc(slices.Clone(witnesses), func(n *monitor.Server) bool { return n.HighestKnownTerm() < top })
 	if i := slices.IndexFunc(current, func(n *monitor.Server) bool { return n.Info.NoLoss.Leads }); i >= 0 {
 		n := current[i]
 		b.Addr, b.Safety.Leader, b.Safety.Set = n.ID.Addr, n.Copy(), n.Info.NoLoss.Set
@@ -81,18 +81,9 @@ func (rc *Reconciler) nodesWithTerm() (witnesses []*monitor.Server, top uint64) 
 		return nil, 0
 	}
 	for _, n := range rc.Servers {
-		if rc.Responsive(n) && !n.Info.Loading && !rc.IsAlias(n) && n.Info.NoLoss.On && highestKnownTerm(n) > 0 && !rc.OfOtherShard(n) {
-			witnesses, top = append(witnesses, n), max(top, highestKnownTerm(n))
+		if rc.Responsive(n) && !n.Info.Loading && !rc.IsAlias(n) && n.Info.NoLoss.On && n.HighestKnownTerm() > 0 && !rc.OfOtherShard(n) {
+			witnesses, top = append(witnesses, n), max(top, n.HighestKnownTerm())
 		}
 	}
 	return witnesses, top
-}
-
-// highestKnownTerm returns the highest no-loss term that n has seen. A fenced replica, which refuses to
-// replicate, reports that term minus one in INFO.
-func highestKnownTerm(n *monitor.Server) uint64 {
-	if noLoss := &n.Info.NoLoss; noLoss.Fenced && n.Info.Role == info.RoleSlave {
-		return noLoss.Term + 1
-	}
-	return n.Info.NoLoss.Term
 }

@@ -61,7 +61,7 @@ func New(rs *monitor.ReplicaSet, j *promotion.Judge, host Host) *Reconciler {
 // Followers only stand in for the Raft leader.
 func (rc *Reconciler) Reconcile() {
 	switch {
-	case !rc.Replicated().Formed(), rc.ClaimBeforeSwitch() != nil && !rc.Agreed.JoinsSites():
+	case !rc.Replicated().Formed(), rc.Agreed.Voting != nil, rc.ClaimBeforeSwitch() != nil && !rc.Agreed.JoinsSites():
 	case !rc.Raft().IsLeader:
 		rc.serveOverdueRemoval()
 	case rc.ForeignSupervised(rc.Master):
@@ -87,6 +87,7 @@ func (rc *Reconciler) reconcileMaster() {
 	case noLoss.Copy == "":
 		rc.announceNoLoss("-no-loss-impossible", "#the master does not support no-loss mode")
 	case rc.Unconfirmed(), n.Info.Loading: // wait until the master's data is confirmed
+	case rc.judge.AwaitsSiteConfirmation():
 	case !rc.Raft().PreInherit && slices.ContainsFunc(rc.Servers, rc.AheadOfLog): // wait for Reclaim
 	case failpoint.Enabled(failpoint.ResumeTerm) && s.Leader.ID == noLoss.Copy && rc.steppedDown():
 		rc.sendAssignment(n, true)

@@ -98,6 +98,9 @@ func (rc *Reconciler) State() string {
 	if rc.Settings().NoLoss && rc.ForeignSupervised(rc.Master) {
 		return "superseded"
 	}
+	if rc.Agreed.Voting != nil {
+		return rc.VotingState()
+	}
 	status := rc.Agreed.NoLossState(rc.Master.Info.NoLoss.Stuck || rc.Master.SDown.Down || rc.Unconfirmed())
 	if status == "safe" && slices.ContainsFunc(rc.Agreed.Safety.Set, func(c info.Copy) bool { return rc.NeededForZones(c.ID) }) {
 		return "degraded"

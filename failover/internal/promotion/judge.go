@@ -36,7 +36,7 @@ func (j *Judge) MayOverwrite(n *monitor.Server) bool {
 	if j.IsFailbackCandidate(n) && j.Master.InfoSentAt.Before(n.ChangedAt) {
 		return false // the datasets have not been compared yet
 	}
-	return j.MasterLooksSane() && !j.Unconfirmed() && !j.shouldFailBack()
+	return j.MasterLooksSane() && !j.Unconfirmed() && !j.Agreed.IsVacant() && !j.shouldFailBack()
 }
 
 // GuaranteedComplete reports whether the no-loss guarantee, without any exception, covers the dataset of n.

@@ -77,7 +77,10 @@ func (j *Judge) Supersedes(n *monitor.Server) bool {
 // IsFailbackCandidate reports whether n must be compared with the master before its data is
 // overwritten, because the master was chosen although newer data might exist.
 func (j *Judge) IsFailbackCandidate(n *monitor.Server) bool {
-	if !j.LastResort || j.Agreed.NoLossEnforced() || j.Unconfirmed() {
+	if !j.LastResort || j.Agreed.NoLossEnforced() || j.Agreed.Voting != nil || j.Unconfirmed() {
+		return false
+	}
+	if n.Info.Cache { // clients have since deleted keys that the master lacked, which leaves no trace
 		return false
 	}
 	returned := n.IsReplica() && n.HasLiveInfo() && !n.Info.Loading && !n.Info.MasterLinkUp

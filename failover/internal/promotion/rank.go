@@ -24,6 +24,7 @@ func (j *Judge) Best(r Request) *monitor.Server {
 // compare orders two eligible replicas, best first. The first criterion that tells them apart decides.
 func (j *Judge) compare(r Request, a, b *monitor.Server) int {
 	return cmp.Or(
+		trueFirst(!j.isOutdatedCache(a), !j.isOutdatedCache(b)),
 		r.dataFirst(a, b),
 		// A replica that has skipped commands has diverged.
 		cmp.Compare(min(a.Info.Skipped, 1), min(b.Info.Skipped, 1)),

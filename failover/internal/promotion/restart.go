@@ -29,9 +29,12 @@ func (j *Judge) presumedServing() bool {
 }
 
 // MasterStale reports whether a responsive master must be replaced because another server has newer
-// data.
+// data, or because it could not load its own.
 func (j *Judge) MasterStale() bool {
 	n := j.Master
+	if n.Info.Damage != "" {
+		return true
+	}
 	if !j.Unconfirmed() {
 		return j.shouldFailBack()
 	}
@@ -119,7 +122,8 @@ func (j *Judge) IsOperatorRestore() bool {
 		// Redis does not report how it stopped, so a crash and a restore look the same. Older data
 		// counts as a restore if no replica can refuse a sync, since the replicas copy that data either
 		// way.
-		return !j.DataOf(n).Contains(l.DatasetAt(l.Written)) &&
+		data := j.DataOf(n)
+		return (data.Anonymous || !data.Contains(l.DatasetAt(l.Written))) &&
 			!slices.ContainsFunc(j.Servers, func(r *monitor.Server) bool { return r.Info.Guard != "" })
 	case in.LastRunID == l.RunID, in.LastRunID != "" && in.LastRunID == n.FormerRunID:
 		return in.LastStop == lineage.StopReplaced
@@ -150,4 +154,17 @@ func (j *Judge) ReplicaIsNewer() bool {
 		data.Member = true
 		return n.IsReplica() && !j.IsAlias(n) && n.HasLiveInfo() && j.Identify(n) != monitor.Foreign && j.Newer(data, j.DataOf(j.Master))
 	})
+}
+
+// parkedMasterMayServe reports whether a parked master has the best data that the sentinels can expect. If it is empty,
+// it waits for the other servers, even if the Raft log records no data.
+func (j *Judge) parkedMasterMayServe() bool {
+	n := j.Master
+	if !j.HasCurrentInfo(n) || n.InfoSentAt.Before(j.MasterChangedAt) {
+		return false
+	}
+	if j.IsOperatorRestore() {
+		return true
+	}
+	return j.MasterData() == Eligible && !(n.Info.Keys == 0 && j.ExpectsData(j.MissingServerTimeout(), n))
 }

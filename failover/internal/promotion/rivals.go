@@ -99,6 +99,7 @@ func (j *Judge) offsetRivals(n *monitor.Server) (rivals []Rival) {
 		// From here on, other is unreachable or loading, and the Raft log is the only evidence.
 		case !recorded, !j.DataOf(n).Known(): // nothing to compare
 		case j.RestartedCleanly(n): // n has all that the last master wrote
+		case n.Info.Cache && j.isOutdated(j.RecordedAt(at.Sent)):
 		case j.Newer(j.RecordedAt(at.Sent), j.DataOf(n)):
 			rivals = append(rivals, Rival{Server: other, Known: true, Until: j.recordedDeadline(n, other)})
 		case j.mayExceedRecord(n, at):
@@ -116,7 +117,7 @@ func (j *Judge) offsetRivals(n *monitor.Server) (rivals []Rival) {
 // reportsNewer reports whether the INFO of other shows writes of this replica set that n lacks.
 func (j *Judge) reportsNewer(n, other *monitor.Server) bool {
 	copiedFromCandidate := n == j.Master && j.SyncedFromMaster(other) // its INFO is merely more recent
-	return j.Newer(j.DataOf(other), j.DataOf(n)) && !copiedFromCandidate && j.Identify(other) != monitor.Foreign
+	return j.Newer(j.DataOf(other), j.DataOf(n)) && !copiedFromCandidate && !j.isOutdatedCache(other) && j.Identify(other) != monitor.Foreign
 }
 
 // mayExceedRecord reports whether a server may have newer data than n although its recorded position is not

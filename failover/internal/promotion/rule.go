@@ -39,6 +39,8 @@ const (
 	NotRequested   Verdict = "not the one asked for"
 	PriorityZero   Verdict = "priority 0"
 	StandbyZone    Verdict = topology.UnfitZone
+	// SiteUnconfirmed also applies to the server at the master's address.
+	SiteUnconfirmed Verdict = topology.UnfitSite
 
 	// Whether it is alive.
 	Down         Verdict = "s_down"
@@ -59,7 +61,13 @@ const (
 	OlderThanMaster  Verdict = topology.UnfitNoNewer
 	LinkDownTooLong  Verdict = "master link down too long"
 
+	// In no-loss mode over Redis servers; see voters.go.
+	NotMember    Verdict = topology.UnfitNotMember
+	NotVoter     Verdict = topology.UnfitNotVoter
+	TooFewVoters Verdict = topology.UnfitOneVoter
+
 	// Only for the server at the master's address.
+	Parked          Verdict = "parked"
 	Unconfirmed     Verdict = "not confirmed"
 	LoadsTooLong    Verdict = "still loading"
 	ReplicaEligible Verdict = "a replica can be promoted"
@@ -81,7 +89,14 @@ func RequestOf(c *state.Attempt) Request {
 // synced may then be promoted. It is a last resort: a server that returns with more data replaces it.
 func (j *Judge) Automatic() Request {
 	strict, acceptLoss := Request{}, Request{Wanted: state.Wanted{AcceptLoss: true}}
-	if j.Best(strict) != nil || j.Agreed.NoLossEnforced() || j.ExpectsData(j.MissingServerTimeout(), nil) || j.Ambiguous() {
+	if j.Agreed.Voting != nil {
+		return strict
+	}
+	best := j.Best(strict)
+	if best != nil && j.isOutdatedCache(best) && !j.Agreed.NoLossEnforced() {
+		return acceptLoss // an empty replica is better
+	}
+	if best != nil || j.Agreed.NoLossEnforced() || j.ExpectsData(j.MissingServerTimeout(), nil) || j.Ambiguous() {
 		return strict
 	}
 	if j.awaitsDiskRecovery() { // the data is still there
@@ -120,6 +135,8 @@ func (j *Judge) Replica(n *monitor.Server, r Request) Verdict {
 		return Disconnected
 	case j.Now().Sub(n.LastValid) > j.maxPingAge():
 		return NoValidPing
+	case n.Info.Damage != "": // no option waives this, because the server refuses
+		return NeverSynced
 	case n.Info.Priority == 0:
 		return PriorityZero
 	case n.InfoAt.IsZero(), j.Now().Sub(n.InfoAt) > j.maxInfoAge():
@@ -128,10 +145,16 @@ func (j *Judge) Replica(n *monitor.Server, r Request) Verdict {
 		return StandbyZone
 	case j.ForeignSupervised(n), j.ForeignEpoch(n), j.Agreed.AwaitsShard():
 		return OtherSupervisor
+	case !n.IsAsyncStandby(j.Settings()) && j.AwaitsSiteConfirmation():
+		return SiteUnconfirmed
 	case j.sharesDiskFault(n) && !r.namesTarget():
 		return SameDiskFault
+	case j.Agreed.Voting != nil && (!j.Agreed.Voting.IsMember(n.ID.Addr) || n.Info.Vedette):
+		return NotMember
 	case r.AcceptLoss:
 		return Eligible
+	case j.Agreed.Voting != nil:
+		return j.voterData(n)
 	}
 	return j.replicaData(n)
 }
@@ -168,6 +191,8 @@ func (j *Judge) replicaData(n *monitor.Server) Verdict {
 // responds, and a failover follows.
 func (j *Judge) incumbent() Verdict {
 	switch {
+	case j.Agreed.Voting != nil:
+		return j.incumbentVoter()
 	case j.MasterStale():
 		return Behind
 	case j.Displaced():
@@ -187,6 +212,12 @@ func (j *Judge) incumbent() Verdict {
 
 // Restarted decides whether the dataset of a new process at the master's address may be confirmed.
 func (j *Judge) Restarted() Verdict {
+	if j.AwaitsSiteConfirmation() {
+		return SiteUnconfirmed
+	}
+	if j.Agreed.Voting != nil && j.Agreed.Lineage != nil {
+		return NotVoter
+	}
 	if j.IsOperatorRestore() {
 		return Eligible
 	}
@@ -213,13 +244,15 @@ func (j *Judge) NewTerm() Verdict {
 func (j *Judge) Reinstatement() (due time.Time, ok bool) {
 	n := j.Master
 	switch {
-	case j.LacksAckedWrites(n):
+	case j.LacksAckedWrites(n), j.AwaitsSiteConfirmation(), j.Agreed.Voting != nil:
 		return due, false
 	// A master that reloaded its data from disk needs a new no-loss term.
 	case j.Agreed.NoLossActive() && j.Recovered(n):
 		return due, false
 	case j.Unconfirmed() && !j.IsOperatorRestore() && j.MasterData() != Eligible:
 		return due, false
+	case n.Info.Parked():
+		return due, j.parkedMasterMayServe()
 	case j.RestartedAsReplica():
 		return due, j.HasCurrentInfo(n)
 	case !j.ReplLinkDown(n), j.ReplicaIsNewer(), n.Info.Keys == 0 && j.ExpectsData(monitor.RoleGrace, n):
@@ -268,6 +301,9 @@ func (j *Judge) Displacer() Verdict {
 // MasterData compares the master's dataset with those of the other servers, once they have had time to
 // report.
 func (j *Judge) MasterData() Verdict {
+	if j.Master.Info.Damage != "" {
+		return Behind
+	}
 	if j.awaitingOffsets() {
 		return Unverified
 	}

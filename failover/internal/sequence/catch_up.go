@@ -21,8 +21,8 @@ import (
 // ACK. Redis therefore gets CLIENT PAUSE first. If the master rejects both, the failover proceeds
 // uncoordinated, as in Redis, with a warning. A COORDINATED failover aborts instead.
 //
-// Coordination is skipped if the master is SDOWN, or if it replicates from a node other than the
-// target, which happens after a handover to a target that was later abandoned. The exception is a master
+// Coordination is skipped if the master is SDOWN (but see second_opinion.go), or if it replicates from a node
+// other than the target, which happens after a handover to a target that was later abandoned. The exception is a master
 // that is SDOWN only because it accepts no new connections. It still acknowledges writes, so even an
 // automatic failover pauses them. It gets no FAILOVER TO, for which it would have to open a connection.
 
@@ -51,6 +51,7 @@ type coordination struct {
 	began  time.Time // when the first command was sent
 	due    time.Time // earliest time for the next command
 	paused time.Time // when writes were last paused; zero if never
+	held   time.Time // when the last pause that the master has confirmed was sent
 	since  time.Time // when step began
 	offset int64     // offset the target must reach; -1 until known
 	// infosBefore is the master's count of INFO replies when it confirmed the pause. A connection's replies
@@ -119,10 +120,19 @@ func (q *Sequence) abortForMaster() state.Body {
 // needsNoCatchUp reports whether the master accepts no writes that the target should wait for.
 func (q *Sequence) needsNoCatchUp() bool {
 	c := q.Claim()
-	planned := c.Manual && !q.Master.SDown.Down
-	acceptsWrites := planned || q.Master.ServesOldClients()
+	coordinates := c.Manual || !q.run.coord.began.IsZero() || q.inheritedLiveMaster()
+	acceptsWrites := (coordinates && !q.Master.SDown.Down) || q.Master.ServesOldClients()
 	return !acceptsWrites || c.Restore || q.handedOverElsewhere(c)
 }
+
+// pauseLapsed reports whether the master may accept writes again, because no extension of the pause has reached it.
+func (q *Sequence) pauseLapsed() bool {
+	o := &q.run.coord
+	reliesOnPause := o.step == coordCatchingUp || o.step == coordCaughtUp
+	return reliesOnPause && q.expired(o.held.Add(MaxWritePause))
+}
+
+func (q *Sequence) repeatCatchUp() { q.run.coord.enter(coordNone, q.Now()) }
 
 // catchUpEnded reports whether the target has all writes, or the master cannot stop them.
 func (q *Sequence) catchUpEnded() bool { return q.run.coord.step >= coordCaughtUp }
@@ -159,6 +169,9 @@ func (q *Sequence) advanceCatchUp() {
 		q.awaitHandover(o)
 	case coordCatchingUp:
 		q.awaitOffset(o)
+		if q.catchUpTimeout(q.Claim()) > MaxWritePause {
+			q.keepPaused(o)
+		}
 	case coordCaughtUp:
 		q.keepPaused(o)
 	}
@@ -178,7 +191,7 @@ func (q *Sequence) stoppedWritesFirst(c *state.Attempt) bool {
 	switch {
 	case q.Unconfirmed():
 		return false
-	case c.Manual && !q.Master.SDown.Down:
+	case !q.Master.SDown.Down:
 		return step == coordHandingOver || step == coordCaughtUp
 	}
 	return step == coordCaughtUp && q.Master.ServesOldClients()
@@ -208,7 +221,7 @@ func (q *Sequence) stopWrites(c *state.Attempt, o *coordination) {
 		o.began = q.Now()
 	}
 	// In no-loss mode and in a shard, only the sentinels may assign the master role.
-	canHandOver := !o.noHandOver && !q.Master.ServesOldClients() && !q.Agreed.NoLossActive() && q.Agreed.Shard == nil
+	canHandOver := c.Manual && !o.noHandOver && !q.Master.ServesOldClients() && !q.Agreed.NoLossActive() && q.Agreed.Shard == nil
 	prefersHandOver := q.Master.Info.Vedette || o.noPause
 	switch {
 	case canHandOver && prefersHandOver:
@@ -260,8 +273,13 @@ func (q *Sequence) handleCoordinationReply(err string) {
 		}
 		o.enter(coordCatchingUp, q.Now())
 		o.offset, o.infosBefore = -1, q.Master.Infos
+		o.held = o.paused
 		if !q.Master.AwaitsInfo() {
 			q.host.RequestInfo(q.Master)
+		}
+	case coordCatchingUp, coordCaughtUp:
+		if err == "" && !q.pauseLapsed() {
+			o.held = o.paused
 		}
 	}
 }
@@ -301,7 +319,7 @@ func (q *Sequence) keepPaused(o *coordination) {
 		q.host.WakeAt(due)
 		return
 	}
-	q.pause(o, coordCaughtUp)
+	q.pause(o, o.step)
 }
 
 // unpause cancels the write pause or handover before a target or failover is abandoned.

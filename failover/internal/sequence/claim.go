@@ -78,7 +78,7 @@ func (q *Sequence) cannotClaim() bool {
 }
 
 func (q *Sequence) replicaReturned() bool {
-	return q.claiming.lackedReplica && q.judge.NextMaster() != nil
+	return q.claiming.lackedReplica && (q.judge.NextMaster() != nil || (q.Agreed.IsVacant() && q.CanElect()))
 }
 
 func (q *Sequence) shortenBackoff() {

@@ -46,16 +46,16 @@ func (q *Sequence) endByTimeout() state.Body {
 }
 
 // needsReconf reports whether the failover must point n at the new master. The old master is handled by
-// repair when it returns.
+// repair when it returns, unless the failover may have parked it.
 func (q *Sequence) needsReconf(n *monitor.Server, c *state.Attempt) bool {
-	return n.IsReplica() && n.ID.Addr != c.Old && !q.IsAlias(n) && q.Identify(n) <= monitor.ManuallyPromoted
+	return n.IsReplica() && (n.ID.Addr != c.Old || q.Agreed.Voting != nil) && !q.IsAlias(n) && q.Identify(n) <= monitor.ManuallyPromoted
 }
 
 // remaining counts the live replicas that are not reconfigured yet, and those of them that are underway.
 func (q *Sequence) remaining() (replicas, underway int) {
 	for _, n := range q.Servers {
 		r := q.replicas.Get(n)
-		if r.step == reconfDone || n.SDown.Down || !q.needsReconf(n, q.Claim()) {
+		if r.step == reconfDone || n.SDown.Down || !q.needsReconf(n, q.Claim()) || q.leftToRepair(n) {
 			continue
 		}
 		if replicas++; r.underway() && !isRemote(q, n) {
@@ -83,10 +83,10 @@ func (q *Sequence) reconfigureNext() {
 	c := q.Claim()
 	_, underway := q.remaining()
 	for _, n := range q.Servers {
-		if underway >= q.Settings().ParallelSyncs && !q.judge.InSyncMember(n) {
+		if underway >= q.Settings().ParallelSyncs && !q.judge.InSyncMember(n) && !q.isVotingMember(n) {
 			continue
 		}
-		if !q.needsReconf(n, c) || q.replicas.Get(n).step != reconfNone || n.SDown.Down || !n.Up {
+		if !q.needsReconf(n, c) || q.replicas.Get(n).step != reconfNone || n.SDown.Down || !n.Up || !q.mayChangeRole(n) {
 			continue
 		}
 		if !isRemote(q, n) {
@@ -99,11 +99,20 @@ func (q *Sequence) reconfigureNext() {
 	}
 }
 
+func (q *Sequence) isVotingMember(n *monitor.Server) bool {
+	return q.Agreed.Voting != nil && q.Agreed.Voting.IsMember(n.ID.Addr)
+}
+
+// mayChangeRole is like [Host.MayChangeRole]. A confirmed connection to a server that is loading would only close others.
+func (q *Sequence) mayChangeRole(n *monitor.Server) bool {
+	return q.Agreed.Voting == nil || (!n.Info.Loading && q.host.MayChangeRole(n))
+}
+
 // sendReconf tells n to replicate from the new master.
 func (q *Sequence) sendReconf(n *monitor.Server) {
 	r := q.replicas.At(n)
 	r.seq, r.retryAt = q.host.Send(n, commands.PurposeReconf, false, q.roleChange(n, q.Agreed.Addr)...), time.Time{}
-	if q.Claim().Manual {
+	if q.Claim().Manual && q.Agreed.Voting == nil {
 		*q.killPubSubAt.At(n) = q.Now().Add(subscribersGrace)
 	}
 	q.host.RequestInfo(n)
@@ -138,7 +147,7 @@ func (q *Sequence) trackReplica(n *monitor.Server) {
 	case r.step != reconfSent:
 	case q.expired(r.sentAt.Add(q.Timers().SlaveReconfTimeout)):
 		q.enterReconf(n, reconfDone, "-slave-reconf-sent-timeout") // stop waiting; repair reconfigures it later
-	case !r.retryAt.IsZero() && q.expired(r.retryAt) && n.Up && q.mayRepoint():
+	case !r.retryAt.IsZero() && q.expired(r.retryAt) && n.Up && q.mayRepoint() && q.mayChangeRole(n):
 		q.sendReconf(n)
 	}
 }
@@ -151,7 +160,7 @@ func (q *Sequence) finish(c *state.Attempt, timeout bool) {
 		q.host.Publish(monitor.Warning, "+failover-end-for-timeout", old)
 	}
 	q.host.Publish(monitor.Warning, "+failover-end", old)
-	if !timeout || !q.mayRepoint() {
+	if !timeout || !q.mayRepoint() || q.Agreed.Voting != nil {
 		return
 	}
 	for _, n := range q.Servers {
@@ -167,7 +176,7 @@ func (q *Sequence) finish(c *state.Attempt, timeout bool) {
 func (q *Sequence) demoteOldMaster() {
 	c, r := q.Claim(), q.run
 	wasAlive := c.Manual || !r.coord.paused.IsZero()
-	if r.oldMasterDemoted || !wasAlive {
+	if r.oldMasterDemoted || !wasAlive || q.Agreed.Voting != nil || c.Old == c.Target {
 		return
 	}
 	old, s := q.Server(c.Old), q.Settings()

@@ -24,6 +24,9 @@ func (q *Sequence) roleChange(n *monitor.Server, addr info.Addr) [][]string {
 }
 
 func (q *Sequence) defersRewrite(n *monitor.Server) bool {
+	if q.Agreed.Voting != nil {
+		return !n.Info.Vedette && !n.Info.Parked()
+	}
 	return q.Agreed.NoLossActive() && q.Agreed.Shard == nil && n.Info.NoLoss.On
 }
 

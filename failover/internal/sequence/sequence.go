@@ -55,6 +55,7 @@ type failoverRun struct {
 	rejection     string    // its permanent error reply
 	coord         coordination
 	fence         fence
+	vote          vote
 
 	switchedAt       time.Time // when this sentinel saw the new master committed
 	oldMasterDemoted bool      // demoteOldMaster has run
@@ -69,6 +70,8 @@ type Host interface {
 	FreshODown() bool
 	// MayStart reports whether no pause, failover-min-interval or script holds back an automatic failover.
 	MayStart() bool
+	// Supported reports whether the claim has the votes that it needs among Redis Sentinels, and requests them.
+	Supported() (ok bool, giveUp time.Time)
 	HasPreFailoverScript() bool
 	Evidence() state.Evidence
 
@@ -77,6 +80,8 @@ type Host interface {
 	Propose(state.Body) bool
 	// RenewLease asks the Raft leader to extend the lease on the failover with the given epoch.
 	RenewLease(epoch uint64)
+	// MayChangeRole reports whether the connection to n may carry a role change. If not, it will soon.
+	MayChangeRole(n *monitor.Server) bool
 	// Send sends commands to a server, and returns the sequence number of the reply.
 	Send(n *monitor.Server, p commands.Purpose, verifyLeader bool, cmds ...[]string) uint64
 	RequestInfo(n *monitor.Server)
@@ -219,6 +224,8 @@ func (q *Sequence) SendReplied(n *monitor.Server, seq uint64, err string) {
 	case r == nil:
 	case seq == r.promoteSeq:
 		q.handlePromotionReply(err)
+	case seq == r.vote.servers.Get(n).seq:
+		q.handleParkReply(n, err)
 	case seq == r.coord.seq:
 		q.handleCoordinationReply(err)
 	}
@@ -232,6 +239,7 @@ func (q *Sequence) LinkLost(n *monitor.Server) {
 	if q.run == nil {
 		return
 	}
+	*q.run.vote.servers.At(n) = parking{}
 	if n.ID.Addr == q.run.target {
 		q.run.promoteSeq = 0
 	}
@@ -256,9 +264,11 @@ func (q *Sequence) InfoPeriod(n *monitor.Server) time.Duration {
 	switch {
 	case c.Step == state.StepSwitched && q.replicas.Get(n).underway():
 		return reconfPoll
+	case q.phase() == parks && q.parksMasterFirst() && q.isParked(q.Master) && n != q.Master:
+		return coordinatedPoll
 	case c.Step != state.StepSelected:
 		return 0
-	case c.Manual && (isTarget || n == q.Master) && q.pollsCatchUp():
+	case c.Manual && q.Agreed.Voting == nil && (isTarget || n == q.Master) && q.pollsCatchUp():
 		return coordinatedPoll
 	case isTarget && q.targetLags():
 		return coordinatedPoll

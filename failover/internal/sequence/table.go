@@ -13,9 +13,11 @@ const (
 	claimed                       // this sentinel selects a target
 	selected                      // it promotes the committed target
 	rejected                      // like selected, when the target has just replied with a permanent error
+	parks                         // like claimed, in no-loss mode over Redis: it parks the servers, and compares their offsets
+	elected                       // like selected, in that mode
 	switched                      // the target is the master; it repoints the replicas
 
-	leading = claimed | selected | switched
+	leading = claimed | selected | parks | elected | switched
 )
 
 // Further values of transition.to.
@@ -59,6 +61,15 @@ var table = [...]transition{
 	{leading, nil, seq.renewLease, nil, proceed},
 	{leading, seq.isolated, nil, seq.reassign, resuming},
 
+	// Keep Redis Sentinels, if there are any, from failing over at the same time (support.go).
+	{claimed | selected, seq.supportTimedOut, seq.unpause, seq.abortUnsupported, idle},
+	{claimed | selected, seq.awaitingSupport, nil, nil, stay},
+
+	// Leave a master that only this sentinel finds down to one that can stop its writes (second_opinion.go).
+	{claimed | selected | parks, seq.awaitingReports, nil, nil, stay},
+	{claimed | selected | parks, seq.needsSecondOpinion, nil, seq.passOn, resuming},
+	{claimed | selected, seq.masterMayServe, seq.unpause, seq.abortForMaster, idle},
+
 	// Select the target (select.go). A distant standby site first joins the in-sync set (sites.go).
 	{claimed, seq.masterReturned, nil, seq.abortForReturn, idle},
 	{claimed, siteSwitchFailed, nil, abortSiteSwitch, idle},
@@ -83,6 +94,7 @@ var table = [...]transition{
 	{selected, seq.fenceCompleted, seq.compareWithFenced, nil, proceed},
 	{selected, seq.targetMayCatchUp, nil, nil, stay},
 	{selected, seq.targetOvertaken, seq.noteOvertaken, seq.abandonLaggingTarget, claimed},
+	{selected, seq.pauseLapsed, seq.repeatCatchUp, nil, proceed},
 	{selected, seq.needsNoCatchUp, seq.promoteTarget, nil, stay},
 	{selected, seq.catchUpTimedOut, seq.unpause, seq.abortCatchUp, idle},
 	{selected, seq.handoverCanceled, nil, seq.abortForTarget, idle},
@@ -91,8 +103,24 @@ var table = [...]transition{
 	{selected, seq.catchUpEnded, seq.promoteTarget, nil, stay},
 	{rejected, nil, seq.unpause, seq.abandonRejectingTarget, claimed},
 
+	// In no-loss mode over Redis servers, park them, and promote the voter with the highest offset (vote.go). Every
+	// return to the phase parks begins a new epoch. After an abort, the master counts as down.
+	{parks | elected, seq.choiceIsVoid, nil, seq.resume, parks},
+	{parks, seq.awaitingDrainToPark, nil, nil, stay},
+	{parks, seq.parksMasterFirst, seq.parkMaster, nil, proceed},
+	{parks, seq.successorLags, nil, nil, stay},
+	{parks, nil, seq.parkAll, nil, proceed},
+	{parks, seq.awaitingVotes, nil, nil, stay},
+	{parks, seq.tooFewVotes, nil, seq.abortWithoutReplica, idle},
+	{parks, nil, seq.noteElected, seq.selectElected, elected},
+	{elected, seq.targetIsNew, seq.beginTarget, nil, proceed},
+	{elected, seq.electedIsMaster, seq.announcePromotion, seq.switchToElected, switched},
+	{elected, seq.electedTimedOut, nil, seq.resume, parks},
+	{elected, nil, seq.promoteElected, nil, stay},
+
 	// Point the other servers at the new master, while mayRepoint holds (reconfigure.go). Once endByTimeout
 	// is committed, finish repoints the remaining ones regardless of parallel-syncs.
+	{switched, seq.electedIsDown, nil, seq.end, idle},
 	{switched, nil, seq.demoteOldMaster, nil, proceed},
 	{switched, seq.rewriteIsDue, seq.rewriteConfigs, nil, proceed},
 	{switched, seq.reconfTimedOut, seq.rewriteConfigs, seq.endByTimeout, idle},
@@ -132,6 +160,10 @@ func (q *Sequence) phase() phase {
 		return delegated
 	case q.run == nil:
 		return interrupted
+	case c.Step == state.StepClaimed && q.Agreed.Voting != nil:
+		return parks
+	case c.Step == state.StepSelected && q.Agreed.Voting != nil:
+		return elected
 	case c.Step == state.StepClaimed:
 		return claimed
 	case c.Step == state.StepSelected:

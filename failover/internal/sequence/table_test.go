@@ -55,6 +55,10 @@ func inPhase(t *testing.T, p phase) *Sequence {
 		}
 		w.SetAgreed(q.Replicated().Master("m"))
 	}
+	if p == parks || p == elected {
+		q.Replicated().Master("m").Voting = &state.Voting{Members: []info.Addr{addr1, addr2}, Voters: []info.Copy{{Addr: addr2, ID: "b"}}}
+		n.RunID = "b"
+	}
 	switch p {
 	case idle:
 	case delegated:
@@ -64,9 +68,10 @@ func inPhase(t *testing.T, p phase) *Sequence {
 	}
 	if p >= claimed {
 		q.startRun(baseTime, false)
+		q.run.vote.choice = n
 	}
-	if p >= selected {
-		commit(state.Select{Stand: q.precondition(), Pick: addr2})
+	if p >= selected && p != parks {
+		commit(state.Select{Stand: q.precondition(), Pick: addr2, RunID: n.RunID})
 	}
 	if p == switched {
 		commit(state.Switch{Stand: q.precondition()})
@@ -76,7 +81,8 @@ func inPhase(t *testing.T, p phase) *Sequence {
 
 // The replicated state accepts the proposal of every row, and then is in the phase that the row names.
 func TestTableMatchesTheRaftCommands(t *testing.T) {
-	steps := map[phase]state.Step{claimed: state.StepClaimed, selected: state.StepSelected, switched: state.StepSwitched}
+	steps := map[phase]state.Step{claimed: state.StepClaimed, selected: state.StepSelected, switched: state.StepSwitched,
+		parks: state.StepClaimed, elected: state.StepSelected}
 	for i, row := range table {
 		if changesPhase := row.to != proceed && row.to != stay; changesPhase != (row.propose != nil) {
 			t.Errorf("row %d: only a proposal may change the phase, and every proposal must", i)
@@ -87,7 +93,10 @@ func TestTableMatchesTheRaftCommands(t *testing.T) {
 			}
 			q := inPhase(t, p)
 			want, body := steps[row.to], row.propose(q)
-			if row.to == resuming {
+			switch {
+			case row.to == resuming && p == elected: // only the sentinel that has parked a target may promote it
+				want = state.StepClaimed
+			case row.to == resuming:
 				want = q.Claim().Step
 			}
 			result, got := q.Replicated().Apply(0, state.Command{Body: body}), state.Step("")

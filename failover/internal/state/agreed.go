@@ -10,6 +10,7 @@ import (
 
 	"github.com/vedette-ha/vedette/internal/cutover"
 	"github.com/vedette-ha/vedette/internal/desired"
+	"github.com/vedette-ha/vedette/internal/quarantine"
 )
 
 // Size limits of the replicated state, all far above normal use. When one is reached, the oldest entry
@@ -95,6 +96,17 @@ type Master struct {
 	Former *Former `json:"former,omitempty"`
 	// Migration is the record of a migration into this master, or nil. The value is immutable.
 	Migration *cutover.Record `json:"migration,omitempty"`
+	// Roster and SiteConfirmed, which has the run IDs of the last [ConfirmSite], are the state of
+	// confirm-cold-start. The values are immutable.
+	Roster        *Roster  `json:"roster,omitempty"`
+	SiteConfirmed []string `json:"site_confirmed,omitempty"`
+	// Quarantine records the requests that have blocked a server, or is nil. Read it with [Agreed.QuarantineOf]. The
+	// value is immutable.
+	Quarantine *quarantine.State `json:"quarantine,omitempty"`
+	// Voting is the state of no-loss mode over Redis servers, or nil. Starts records whether such servers have started
+	// parked. The values are immutable.
+	Voting *Voting `json:"voting,omitempty"`
+	Starts []Start `json:"starts,omitempty"`
 }
 
 // Paused records that an operator has suspended automatic failovers.
@@ -145,7 +157,7 @@ type Attempt struct {
 	Selected time.Time `json:"selected,omitzero"`
 	Switched time.Time `json:"switched,omitzero"`
 
-	// The fields below are for the history; no decision depends on them.
+	// The fields below are for the history. Apply never depends on them.
 	Evidence   Evidence        `json:"evidence,omitzero"`
 	Candidates []Candidate     `json:"candidates,omitempty"` // as of the last Select or Abort
 	Moments    []TimelineEntry `json:"moments,omitempty"`
@@ -183,7 +195,7 @@ type Record struct {
 	Ended time.Time `json:"ended"`
 	// Repeats counts later attempts with the same outcome. Ended refers to the last one.
 	Repeats int    `json:"repeats,omitempty"`
-	Outcome string `json:"outcome"` // "done", "timeout", "superseded", "aborted: …", "adopted: …", "refused: …", "removed: …", "restarted", "restored", "discarded"
+	Outcome string `json:"outcome"` // "done", "timeout", "superseded", "aborted: …", "adopted: …", "refused: …", "removed: …", "restarted", "restored", "discarded", "unparked"
 }
 
 // Running returns the failover in progress as an unfinished record. m.Claim must not be nil.

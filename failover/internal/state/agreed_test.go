@@ -8,7 +8,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/vedette-ha/vedette/internal/info"
 	"github.com/vedette-ha/vedette/internal/lineage"
+	"github.com/vedette-ha/vedette/internal/quarantine"
 )
 
 var (
@@ -346,6 +348,13 @@ func sampleBodies() []Body {
 		ClusterFreed{Name: "m", Change: 2, Nodes: []Addr{addr1, addr2}},
 		TransferSlots{Name: "m/1", Epoch: 1, To: addr2, Led: 2, Slots: "0-9"},
 		ClusterLeave{Name: "m/1", Addr: addr2},
+		RecordRoster{Name: "m", Roster: Roster{Servers: []ServerZone{{addr1, "z"}}, Sentinels: []string{"s1"}}},
+		ConfirmSite{Name: "m", RunIDs: []string{"r"}},
+		RecordIncident{Name: "m", Incident: quarantine.Incident{Server: "h:1", Proven: true, Key: "k",
+			Request: info.RunningRequest{ID: "i", Client: "h:2", User: "u", Job: "keys", Digest: "d", KeyDigest: "e", Elapsed: time.Second}}},
+		LiftQuarantine{Name: "m", ID: 7}, ExemptJob{Name: "m", Job: "keys", User: "u", Allowance: time.Minute},
+		AdmitVoter{Name: "m", ConfigEpoch: 3, Master: "a", Voter: Copy{Addr: addr2, ID: "b"}}, Barrier{Name: "m"},
+		RecordStart{Name: "m", Start: Start{Copy: Copy{Addr: addr2, ID: "b"}, Parked: true}},
 		Inherit{Origin: &Origin{Cluster: "b", Index: 9}, Masters: []Master{m}, Former: []Former{{Log: "b", Master: m}}, Overruled: []Overruled{{Name: "m", Addr: addr2}}},
 		ReclaimNoLoss{Name: "m", Addr: addr2, Safety: Safety{Term: 7, Leader: Copy{Addr: addr2, ID: "bb"}, Set: []Copy{{Addr: addr2, ID: "bb"}}}},
 		ReclaimShards{Name: "m", Log: "b", Gap: 1000, Shards: []Former{{Log: "b", Master: m, Cluster: &Cluster{Name: "c"}}}},

@@ -43,7 +43,9 @@ var commands = []decoder{
 	decoderOf[ClusterLeave](), decoderOf[Confirm](), decoderOf[Progress](),
 	decoderOf[Inherit](), decoderOf[ReclaimNoLoss](), decoderOf[ReclaimShards](), decoderOf[Discard](), decoderOf[Desire](),
 	decoderOf[Acknowledge](),
-	decoderOf[Migrate](), decoderOf[ActivateSite](),
+	decoderOf[Migrate](), decoderOf[ActivateSite](), decoderOf[RecordRoster](), decoderOf[ConfirmSite](),
+	decoderOf[RecordIncident](), decoderOf[LiftQuarantine](), decoderOf[ExemptJob](),
+	decoderOf[AdmitVoter](), decoderOf[Barrier](), decoderOf[RecordStart](),
 }
 
 // envelopeVersion must be incremented when older versions must not apply new entries. Adding a command

@@ -79,6 +79,7 @@ func (b Claim) apply(a *Agreed, e Command) Result {
 		Coordinated: b.Coordinated, Wanted: b.Wanted, Step: StepClaimed, Started: e.At, Evidence: b.Evidence,
 	}
 	m.Claim.note(e.At, "claimed", b.Claimant, "")
+	m.editVoting(func(v *Voting) { v.Vacant = true })
 	return Result{Epoch: a.Epoch}
 }
 
@@ -104,12 +105,15 @@ func (b Select) apply(a *Agreed, e Command) Result {
 	}
 	c := m.Claim
 	switch {
-	case b.Pick.IsZero() || b.Pick == m.Addr || slices.Contains(c.Lost, b.Pick):
+	case b.Pick.IsZero() || slices.Contains(c.Lost, b.Pick), b.Pick == m.Addr && m.Voting == nil:
 		return Result{Reason: BadValue, Text: "target"}
+	case m.Voting != nil && !m.Voting.mayPromote(Copy{Addr: b.Pick, ID: b.RunID}, c.Wanted):
+		return Result{Reason: BadValue, Text: ReasonLacksWrites}
 	case m.NoLossEnforced() && !m.Safety.Has(b.Copy) && !c.AcceptLoss && !m.Settings.PreferAvailability && !failpoint.Enabled(failpoint.AnyTarget):
 		return Result{Reason: BadValue, Text: ReasonLacksWrites}
 	}
 	b.startTerm(m)
+	m.editVoting(func(v *Voting) { v.noteTarget(b.RunID) })
 	c.ShardEpoch = a.epochForTarget(m)
 	c.Step, c.Target, c.TargetID, c.Selected = StepSelected, b.Pick, b.RunID, e.At
 	c.Candidates = slices.Clone(b.Candidates)
@@ -155,6 +159,7 @@ func (b TargetFailed) apply(a *Agreed, e Command) Result {
 	c.Lost = append(c.Lost, c.Target)
 	c.note(e.At, "target failed", c.Claimant, c.Target.String()+": "+b.Why)
 	c.Step, c.Target, c.TargetID = StepClaimed, Addr{}, ""
+	a.restartVote(m)
 	return Result{}
 }
 
@@ -162,10 +167,11 @@ func (b TargetFailed) apply(a *Agreed, e Command) Result {
 // is the estimated number of lost bytes, or -1 if unknown.
 type Switch struct {
 	Stand
-	Loss     int64    `json:"loss,omitempty"`
-	Lineage  *Lineage `json:"lineage,omitempty"`    // replication history of the new master
-	OldRunID string   `json:"old_run_id,omitempty"` // see Attempt
-	Failback bool     `json:"failback,omitempty"`   // the target has the writes lost in the previous failover
+	Loss     int64        `json:"loss,omitempty"`
+	Lineage  *Lineage     `json:"lineage,omitempty"`    // replication history of the new master
+	OldRunID string       `json:"old_run_id,omitempty"` // see Attempt
+	Failback bool         `json:"failback,omitempty"`   // the target has the writes lost in the previous failover
+	Replaces *Replacement `json:"replaces,omitempty"`   // in no-loss mode over Redis
 }
 
 func (Switch) kind() string { return "switch" }
@@ -198,6 +204,7 @@ func (b Switch) apply(a *Agreed, e Command) Result {
 	m.SwitchedAt = e.At
 	c.Step, c.Switched, c.Loss = StepSwitched, e.At, b.Loss
 	c.note(e.At, "switched", c.Claimant, c.Target.String())
+	m.switchVoters(b.Replaces)
 	a.Decided++
 	return Result{}
 }
@@ -216,7 +223,10 @@ func (b End) apply(a *Agreed, e Command) Result {
 		return r
 	}
 	outcome := "done"
-	if b.Timeout {
+	switch c := m.Claim; {
+	case c.Manual && c.Target == c.Old && !c.WaivesVotes(): // over Redis, no replica had caught up with the parked master
+		outcome = "aborted: slave-timeout"
+	case b.Timeout:
 		outcome = "timeout"
 	}
 	a.finishAttempt(m, outcome, e.At)
@@ -277,12 +287,17 @@ func (b Takeover) apply(a *Agreed, e Command) Result {
 		return Result{Reason: BadValue, Text: "claimant"}
 	case m.Claim.Claimant:
 		m.Claim.Restarts++
-		m.Claim.note(e.At, "resumed", b.To, "")
+		if m.IsVacant() {
+			m.Claim.note(e.At, "parked again", b.To, "")
+		} else {
+			m.Claim.note(e.At, "resumed", b.To, "")
+		}
 	default:
 		m.Claim.Claimant = b.To
 		m.Claim.Takeovers++
 		m.Claim.note(e.At, "taken over", b.To, "")
 	}
+	a.restartVote(m)
 	return Result{}
 }
 
@@ -328,6 +343,9 @@ func (b Adopt) apply(a *Agreed, e Command) Result {
 	if b.Addr != m.Addr && b.Why != "moved" {
 		// The master was chosen outside this sentinel cluster, so its replication history is unknown.
 		m.Lineage = nil
+	}
+	if m.Voting != nil { // the guarantee begins again, once the new master is confirmed and has a voter
+		m.Voting, m.Lineage = &Voting{Members: m.Voting.Members}, nil
 	}
 	m.moveTo(b.Addr)
 	m.ConfigEpoch = b.ConfigEpoch

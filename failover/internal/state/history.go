@@ -100,6 +100,14 @@ type TimelineEntry struct {
 	Detail string    `json:"detail,omitempty"`
 }
 
+// MayPauseMaster reports whether the failover leader pauses the writes of a master that responds to it.
+func (c *Attempt) MayPauseMaster() bool { return c.Manual || c.Takeovers+c.Restarts > 0 }
+
+// WasLedBy reports whether a sentinel has been the leader of this failover. Once the timeline is full, all count.
+func (c *Attempt) WasLedBy(id string) bool {
+	return len(c.Moments) >= maxMoments || slices.ContainsFunc(c.Moments, func(e TimelineEntry) bool { return e.By == id })
+}
+
 // note appends an entry to the timeline.
 func (c *Attempt) note(at time.Time, what, by, detail string) {
 	if len(c.Moments) < maxMoments {

@@ -123,8 +123,13 @@ func (b Confirm) apply(a *Agreed, e Command) Result {
 		return Result{Reason: Claimed, Text: "a failover is running, try again"}
 	case len(b.Lineage.Chain) == 0:
 		return Result{Reason: BadValue, Text: "lineage"}
+	case m.Voting != nil && m.Lineage != nil && m.Lineage.RunID != b.Lineage.RunID:
+		return Result{Reason: BadValue, Text: "in no-loss mode over Redis, only a failover replaces the master's process"}
 	}
 	m.Lineage = &b.Lineage
+	if m.Voting != nil && len(m.Voting.Voters) == 0 {
+		m.seatMaster()
+	}
 	if m.NoLossEnforced() && info.IsCopyID(b.Copy) {
 		leader := Copy{Addr: m.Addr, ID: b.Copy}
 		m.Safety = &Safety{Term: m.Safety.Term + 1, Leader: leader, Set: []Copy{leader}, Kept: true, Why: "has data from before the restore"}

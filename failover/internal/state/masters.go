@@ -69,7 +69,7 @@ func (a *Agreed) mergeMaster(in Master) {
 		})
 		m = a.Master(in.Name)
 	}
-	if in.ConfigEpoch > m.ConfigEpoch && m.Claim == nil && !m.Decided {
+	if in.ConfigEpoch > m.ConfigEpoch && m.Claim == nil && !m.Decided && m.Voting == nil {
 		m.moveTo(in.Addr)
 		// The master was chosen outside this sentinel cluster, so its replication history is unknown.
 		m.Lineage = nil
@@ -221,6 +221,10 @@ func (b Set) apply(a *Agreed, _ Command) Result {
 	if why := m.SiteConflict(b.Edits); why != "" {
 		return Result{Reason: BadValue, Text: why}
 	}
+	if why := m.votingConflict(b.NoLoss); why != "" {
+		return Result{Reason: Outdated, Text: why}
+	}
+	defer m.dropColdStartState(m.Settings.DistantZones != "")
 	if b.NoLoss != nil {
 		m.Settings.resetNoLossOptions(b.NoLoss)
 	}
@@ -249,6 +253,11 @@ func (b Reset) apply(a *Agreed, e Command) Result {
 		return Result{Reason: NoSuchMaster}
 	}
 	m.Replicas, m.Abandoned = nil, nil
+	if m.Voting != nil { // a member is monitored until it is replaced, because a parked one would not be found again
+		for _, addr := range m.Voting.Members {
+			m.addReplica(Replica{Addr: addr})
+		}
+	}
 	if c := m.Claim; c != nil {
 		outcome := "done"
 		if c.Step != StepSwitched {
@@ -311,7 +320,7 @@ func (m *Master) addReplica(r Replica) bool {
 }
 
 func (m *Master) abandon(addr Addr) {
-	if addr.IsZero() || slices.Contains(m.Abandoned, addr) {
+	if addr.IsZero() || addr == m.Addr || slices.Contains(m.Abandoned, addr) {
 		return
 	}
 	m.Abandoned = DropOldest(append(m.Abandoned, addr), maxAbandoned)

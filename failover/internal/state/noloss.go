@@ -116,6 +116,18 @@ func Spread(id string) (n uint64) {
 type NoLossStart struct {
 	Heard    uint64 `json:"heard"`              // highest term on any server or in the Raft log, or 0
 	Settings []Edit `json:"settings,omitempty"` // non-default no-loss options, except no-loss itself
+	Members  []Addr `json:"members,omitempty"`  // set if the servers are Redis servers; see [Voting]
+}
+
+// For returns s as it applies to the given edits, or nil if s is nil. Only edits that enable the mode need the members.
+func (s *NoLossStart) For(edits []Edit) *NoLossStart {
+	enables := func(e Edit) bool {
+		return strings.EqualFold(e.Option, "no-loss") && strings.EqualFold(e.Values[0], "yes")
+	}
+	if s == nil || slices.ContainsFunc(edits, enables) {
+		return s
+	}
+	return &NoLossStart{Heard: s.Heard, Settings: s.Settings}
 }
 
 // applyNoLossEdit updates m.Safety after the edit e. from may be nil.
@@ -129,6 +141,7 @@ func (m *Master) applyNoLossEdit(e Edit, from *NoLossStart) {
 		}
 		return
 	}
+	m.applyVotingEdit(from)
 	highestSeen := m.Term()
 	if from != nil {
 		highestSeen = from.Heard

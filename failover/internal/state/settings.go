@@ -64,6 +64,8 @@ type Settings struct {
 	DistantZones string `json:"distant_zones,omitempty"`
 	// DistantActive is set while the master is in DistantZones. It is no directive, so no file can undo a site switch.
 	DistantActive bool `json:"distant_active,omitempty"`
+	// ConfirmColdStart is "yes", "no", or "" if it was never set. See [Settings.ConfirmsColdStart].
+	ConfirmColdStart string `json:"confirm_cold_start,omitempty"`
 
 	// NoLoss enables no-loss mode (synchronous replication). The following fields apply only in that
 	// mode.
@@ -199,6 +201,7 @@ func newOptions() []option {
 		zoneOption("exclude-zones", func(s *Settings) *string { return &s.ExcludeZones }),
 		zoneOption("only-zones", func(s *Settings) *string { return &s.OnlyZones }),
 		zoneOption("distant-zones", func(s *Settings) *string { return &s.DistantZones }),
+		coldStartOption(),
 		{"min-ack-replicas", 1, setMinAckReplicas,
 			func(s *Settings) string { return strconv.Itoa(s.Copies() - 1) }, strconv.Itoa(DefaultMinAckReplicas)},
 		{"ack-patience-milliseconds", 1,
@@ -282,7 +285,7 @@ func setNoLossPrefer(s *Settings, v []string) bool {
 // which use the error texts of Redis.
 func validValues(option string) string {
 	switch strings.ToLower(option) {
-	case "no-loss", "no-loss-other-zone":
+	case "no-loss", "no-loss-other-zone", ColdStartOption:
 		return "yes or no"
 	case "prefer-zones", "exclude-zones", "only-zones", "distant-zones":
 		return "zone names separated by commas, or an empty string"

@@ -26,6 +26,17 @@ func TestShardsBehindProxies(t *testing.T) { runSample(t, "shards") }
 
 func TestProxy(t *testing.T) { runSample(t, "proxy") }
 
+func TestAccidents(t *testing.T) { runSample(t, "accidents") }
+
+func TestCache(t *testing.T) { runSample(t, "cache") }
+
+func TestLostSite(t *testing.T) { runSample(t, "standby") }
+
+func TestRedisServers(t *testing.T) {
+	harness.Need(t, "redis-server")
+	runSample(t, "redis")
+}
+
 // Every eighth seed has a sentinel of the older release.
 func TestOlderSentinel(t *testing.T) {
 	tier.Need(t, tier.Full)
@@ -56,10 +67,17 @@ var (
 
 func runChaos(t *testing.T, args ...string) {
 	t.Helper()
+	_, err := tryChaos(t, harness.Vedette, args...)
+	harness.Must(t, err)
+}
+
+// tryChaos returns the output of a run against binary, and an error if a world failed.
+func tryChaos(t *testing.T, binary string, args ...string) (string, error) {
+	t.Helper()
 	harness.Need(t, "ip")
 	harness.Need(t, "nft")
 	program := harness.BuildTool(t, "integration/internal/chaos")
-	out, err := exec.CommandContext(t.Context(), program, append(args, "-binary="+harness.Vedette, "-restores=4")...).CombinedOutput()
+	out, err := exec.CommandContext(t.Context(), program, append(args, "-binary="+binary, "-restores=4")...).CombinedOutput()
 	t.Logf("chaos %v\n%s", args, out)
 	if limit := unsupportedHost.Find(out); limit != nil {
 		skip.Unsupported(t, string(limit))
@@ -67,5 +85,5 @@ func runChaos(t *testing.T, args ...string) {
 	for _, limit := range unavailableFault.FindAll(out, -1) {
 		skip.Part(t, skip.Reason{Kind: skip.KindUnsupported, Detail: string(limit)})
 	}
-	harness.Must(t, err)
+	return string(out), err
 }

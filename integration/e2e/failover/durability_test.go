@@ -56,6 +56,13 @@ func TestDurabilityIsChecked(t *testing.T) {
 	s.AwaitStatus(0, "runs with appendfsync no")
 	s.MustTool(nil, "config", "set", "appendfsync", "always")
 
+	// The set has no save points, so it would be left without persistence.
+	s.RefusedTool("would end all persistence", "config", "set", "appendonly", "no")
+	s.MustTool([]string{"loses all data"}, "config", "set", "appendonly", "no", "--force")
+	s.AwaitStatus(1, "no save points either")
+	s.MustTool(nil, "config", "set", "appendonly", "yes")
+	s.AwaitNoLossState("safe")
+
 	// Every process loses its files, and then they all crash.
 	for _, p := range s.Servers {
 		harness.Must(t, errors.Join(harness.DeleteLive(t, filepath.Join(p.Dir, "appendonlydir")), os.Remove(filepath.Join(p.Dir, "dump.rdb.no-loss"))))

@@ -55,8 +55,9 @@ func TestDiskError(t *testing.T) {
 			if r := c.Do("CONFIG", "SET", "save", "3600 1"); r.Text != "OK" {
 				t.Fatal(r.Raw)
 			}
-			if r := c.Do("PING"); !strings.HasPrefix(r.Text, "MISCONF") {
-				t.Errorf("PING: %q", r.Raw)
+			r := c.Do("SET", "key", "value")
+			if !strings.HasPrefix(r.Text, "MISCONF") {
+				t.Errorf("SET: %q", r.Raw)
 			}
 			// The old master becomes a replica, although it has no directory to store a full sync in.
 			wantRole := fmt.Sprintf("slave 127.0.0.1 %d ", s.Servers[1].Port)

@@ -143,6 +143,7 @@ func applySettings(_ *testing.T, f *hosts.Fleet) {
 	f.AwaitOutput("vedette status --json | grep -A12 'maxclients changed'", "(user admin)")
 	applied(f, "vedette apply --yes --overwrite", "set outside the file")
 	edit(f, "users:", "# users:")
+	edit(f, "deleted-lines: revert", "deleted-lines: keep")
 	applied(f, "vedette apply --yes", "vedette user delete reports")
 	f.Run(asReports+"get other:1", "vedette config get maxmemory | grep 943718400")
 }

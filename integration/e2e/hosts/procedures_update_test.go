@@ -25,7 +25,7 @@ func TestUpdateDeployment(t *testing.T) {
 	w := startWriter(f)
 	f.Run("vedette cli -e -h 10.0.0.1 -p 26379 sentinel set mymaster failover-timeout 50000")
 	f.Fails("vedette init --update --dry-run", "all data servers: add the user local-proxy",
-		"all data servers: too old for client-list-without-permission, config-get-without-permission; upgrade first", "all sentinels: too old for crash-down-after-milliseconds")
+		"all data servers: too old for client-list-without-permission, config-get-without-permission, fair-client-limits; upgrade first", "all sentinels: too old for crash-down-after-milliseconds")
 	f.Run(`test -z "$(grep -rl local-proxy vedette-deploy hosts/*/var/lib/*/*.conf; vedette cli -h 10.0.0.1 -p 6379 acl users | grep local-proxy)"`)
 
 	f.Run(`for host in 10.0.0.1 10.0.0.2 10.0.0.3; do ssh $host install /dev/stdin /usr/local/bin/vedette < bin/vedette; done

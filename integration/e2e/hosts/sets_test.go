@@ -117,7 +117,7 @@ func TestSetsProcedures(t *testing.T) {
 	})
 	f.Step("remove a sharded set, and add it again", func(_ *testing.T, f *hosts.Fleet) {
 		edit(f, "events:", "#events:")
-		f.Fails("vedette apply --yes", "--force")
+		f.Fails("vedette apply --yes", "--accept remove-set:")
 		f.Run("vedette apply --yes --force")
 		edit(f, "#events:", "events:")
 		f.Run("vedette apply --yes", fill(events, "again"))

@@ -107,7 +107,7 @@ func TestLongMigrateChecksMemory(t *testing.T) {
 	set, source := harness.StartSet(t), startSource(t, "databases 32")
 	want(t, source, "SET far 1", "OK")
 	want(t, source, "MOVE far 20", "1")
-	awaitExit(t, set.StartTool("migrate", "run", source.Addr(), "--until", "check"), 1, "--server-setting 'databases 32'")
+	awaitExit(t, set.StartTool("migrate", "run", source.Addr(), "--until", "check"), 1, "databases: 32 in vedette.yaml")
 	want(t, source, "FLUSHALL", "OK")
 	want(t, source, "SETRANGE a 60000000 x", "60000001")
 	set.MustTool(nil, "config", "set", "maxmemory", "50mb")

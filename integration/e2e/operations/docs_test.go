@@ -211,7 +211,7 @@ func TestMigrationPage(t *testing.T) {
 	harness.Parallel(t)
 	master := harness.StartRedis(t, "--bind", "127.0.0.1", "127.0.1.1")
 	m := newFakeHost(t, 2, master.Port)
-	for _, dir := range []string{"/etc/redis", "/var/log/redis", "/var/lib/redis"} {
+	for _, dir := range []string{"/etc/redis", "/var/log/redis", "/var/lib/redis", "/etc/vedette", "/var/lib/vedette-sentinel"} {
 		if err := os.MkdirAll(m.root+dir, 0o755); err != nil {
 			t.Fatal(err)
 		}
@@ -221,7 +221,7 @@ func TestMigrationPage(t *testing.T) {
 			"logfile /var/log/redis/sentinel.log\ndir /var/lib/redis\nsentinel monitor mymaster 10.0.0.1 6379 1\n"),
 		"/etc/redis/redis.conf":                        m.localize.Replace("port 6379\nbind 127.0.0.1\ndir /var/lib/redis\n"),
 		"/etc/systemd/system/redis-sentinel.service":   "\nExecStart=" + redis + " /etc/redis/sentinel.conf --sentinel --daemonize no\n",
-		"/etc/systemd/system/vedette-sentinel.service": "\nExecStart=" + harness.Vedette + " sentinel /var/lib/vedette-sentinel/sentinel.conf\n",
+		"/etc/systemd/system/vedette-sentinel.service": "\nExecStart=" + harness.Vedette + " sentinel /etc/vedette/sentinel.conf\n",
 	} {
 		if err := os.WriteFile(m.root+file, []byte(text), 0o600); err != nil {
 			t.Fatal(err)

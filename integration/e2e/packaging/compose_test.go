@@ -78,7 +78,7 @@ func TestLongCompose(t *testing.T) {
 	if status, _ := d.run("docker", "exec", d.container("sentinel1"), "/vedette", "status"); status == "" || strings.Contains(status, "possibly lost") {
 		t.Errorf("status after the failover:\n%s", status)
 	}
-	d.drill("partition-master")
+	d.drill("partition-master", "behind the proxy", "--max-lost", "0")
 	incr()
 	for service, target := range map[string]string{"watch": "master " + next, "watch-proxy": "proxy  proxy"} {
 		writing := regexp.MustCompile(target + `:\d+ +writes +[1-9]`)
@@ -97,17 +97,18 @@ func TestLongComposeUpgrade(t *testing.T) {
 	tier.Need(t, tier.CI)
 	harness.Alone(t)
 	d := newDeployment(t)
-	install := func(name string) {
-		harness.Must(t, os.WriteFile(filepath.Join(d.dir, "sentinel.conf"), []byte(composeFile(t, name)), 0o644))
+	install := func(text string) {
+		harness.Must(t, os.WriteFile(filepath.Join(d.dir, "sentinel.conf"), []byte(text), 0o644))
 	}
-	install("redis-sentinel.conf")
+	common, _, _ := strings.Cut(composeFile(t, "sentinel.conf"), "\n\n")
+	install(common + "\nsentinel down-after-milliseconds mymaster 1000\nsentinel failover-timeout mymaster 10000\n")
 	d.bringUp()
 	d.write(d.awaitMaster(func(now string) bool { return now == "data1" }))
 	d.compose("stop", "data1")
 	d.awaitMaster(func(now string) bool { return now != "data1" })
 	d.compose("down")
 
-	install("sentinel.conf")
+	install(composeFile(t, "sentinel.conf"))
 	d.compose("up", "-d")
 	d.awaitNoLoss()
 	master := d.awaitMaster(func(string) bool { return true })
@@ -141,11 +142,16 @@ func (d *deployment) awaitNoLoss() {
 	addr := d.hostPort("sentinel1")
 	harness.Eventually(d.t, func() error {
 		r, err := harness.QueryAddr(addr, "SENTINEL", "MASTER", harness.MasterName)
-		if m := harness.Pairs(r); err == nil && (m["no-loss-state"] != "safe" || strings.Count(m["no-loss-copies"], "=") != 3) {
+		if m := harness.Pairs(r); err == nil && (m["no-loss-state"] != "safe" || !hasThreeCopies(m)) {
 			err = fmt.Errorf("%s says %v", addr, m)
 		}
 		return err
 	})
+}
+
+// hasThreeCopies reports whether SENTINEL MASTER lists three in-sync servers or, over Redis, three voters.
+func hasThreeCopies(master map[string]string) bool {
+	return strings.Count(master["no-loss-copies"], "=") == 3 || strings.Count(master["no-loss-voters"], ":") == 3
 }
 
 // proxyCounter connects to the proxy's published port. The returned function increments a counter on
@@ -171,19 +177,19 @@ func (d *deployment) proxyCounter() func() {
 	}
 }
 
-// drill runs deploy/compose/drill.sh, which needs root to join the containers' network.
-func (d *deployment) drill(scenario string) {
+// drill runs deploy/compose/drill.sh, which needs root to join the containers' network. It must pass, and print want.
+func (d *deployment) drill(scenario, want string, args ...string) {
 	d.t.Helper()
 	if os.Getuid() != 0 {
 		d.t.Log("skipping the drill: needs root")
 		return
 	}
-	cmd := exec.Command(harness.RepoPath("deploy/compose/drill.sh"), scenario, "--yes", "--max-outage", harness.WaitTimeout.String(), "--max-lost", "0")
+	cmd := exec.Command(harness.RepoPath("deploy/compose/drill.sh"), append([]string{scenario, "--yes", "--max-outage", harness.WaitTimeout.String()}, args...)...)
 	cmd.Env = append(os.Environ(), "COMPOSE_PROJECT_NAME="+d.project, "VEDETTE="+harness.Vedette)
 	out, err := harness.Output(d.t, cmd, 2*harness.WaitTimeout)
 	d.t.Log(out)
-	if err != nil || !strings.Contains(out, "PASSED") || !strings.Contains(out, "behind the proxy") {
-		d.t.Errorf("the drill failed, or did not use the proxy: %v", err)
+	if err != nil || !strings.Contains(out, "PASSED") || !strings.Contains(out, want) {
+		d.t.Errorf("the drill failed, or did not print %q: %v", want, err)
 	}
 }
 

@@ -3,6 +3,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -26,17 +27,18 @@ const (
 
 // A session is a connection that is dialed on demand, and again after an error.
 type session struct {
-	from   *sandbox.Host
-	ip     string
-	port   int
-	login  client.Options
-	conn   *client.Conn
-	dialed time.Time // identifies conn
+	from    *sandbox.Host
+	ip      string
+	port    int
+	login   client.Options
+	timeout time.Duration // replaces dialTimeout and replyTimeout, unless it is 0
+	conn    *client.Conn
+	dialed  time.Time // identifies conn
 }
 
 func (s *session) do(ctx context.Context, args ...any) (v resp.Value, err error) {
 	if s.conn == nil {
-		ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+		ctx, cancel := context.WithTimeout(ctx, cmp.Or(s.timeout, dialTimeout))
 		defer cancel()
 		o := s.login
 		o.Dial, o.Hurry, o.BufferBytes = s.from.Dial, true, 4096
@@ -46,7 +48,7 @@ func (s *session) do(ctx context.Context, args ...any) (v resp.Value, err error)
 		}
 		s.dialed = time.Now()
 	}
-	ctx, cancel := context.WithTimeout(ctx, replyTimeout)
+	ctx, cancel := context.WithTimeout(ctx, cmp.Or(s.timeout, replyTimeout))
 	defer cancel()
 	if v, err = s.conn.Do(ctx, args...); err != nil {
 		s.close()

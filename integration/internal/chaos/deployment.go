@@ -36,7 +36,7 @@ func (w *world) secured() bool { return w.deployment.Without&(reference.TLS|refe
 
 // configure replaces n's configuration file with one that names masterIP as the master.
 func (w *world) configure(n *node, masterIP string) {
-	p := reference.Process{Addr: reference.Addr{Port: n.port}, Dir: n.dataDir(), ConfigDir: w.dir}
+	p := reference.Process{Addr: reference.Addr{Port: n.port}, Dir: n.dataDir(), ConfigDir: w.dir, Zone: w.zone(n)}
 	if w.secured() { // otherwise, the process neither binds nor announces an address that may change
 		p.Host, p.ProxyPort, p.DashboardPort = n.ip(), embeddedProxyPort, dashboardPort
 	}
@@ -61,7 +61,7 @@ func (w *world) secure() error {
 	for _, n := range w.nodes {
 		names = append(names, n.ip())
 	}
-	authority, _, err := ca.New("chaos", now)
+	authority, _, err := ca.New("chaos CA", now)
 	if err != nil {
 		return err
 	}

@@ -45,6 +45,10 @@ func (w *world) inject(ctx context.Context, f schedule.Fault, roles []*node) {
 			defer w.beginOutage(n)()
 		}
 		w.partition(ctx, f, nodes, resolve(f.Peers))
+	case schedule.Planned:
+		w.askForFailover(ctx, roles[f.Peers[0]])
+	case schedule.LoseSite:
+		w.loseSite(ctx, f, nodes, resolve(f.Peers))
 	case schedule.SlowLink, schedule.LossyLink, schedule.BlackHole:
 		w.degradeLinks(ctx, f, roles[schedule.Master], n, resolve(f.Peers))
 	case schedule.SlowFsync:
@@ -131,8 +135,8 @@ func (w *world) pause(ctx context.Context, n *node, d time.Duration) {
 	})
 }
 
-func (w *world) partition(ctx context.Context, f schedule.Fault, near, far []*node) {
-	var links []sandbox.Link
+// linksBetween returns the links that f cuts between its two sides.
+func linksBetween(f schedule.Fault, near, far []*node) (links []sandbox.Link) {
 	for _, a := range near {
 		for _, b := range far {
 			links = append(links, sandbox.Link{From: a.index, To: b.index})
@@ -141,6 +145,11 @@ func (w *world) partition(ctx context.Context, f schedule.Fault, near, far []*no
 			}
 		}
 	}
+	return links
+}
+
+func (w *world) partition(ctx context.Context, f schedule.Fault, near, far []*node) {
+	links := linksBetween(f, near, far)
 	cut := w.network.Drop
 	if f.Kind == schedule.Forget {
 		cut = w.network.Forget

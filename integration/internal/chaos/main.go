@@ -35,13 +35,15 @@ type options struct {
 	seed, from         uint64
 	faults, parallel   int
 	restores           int
+	scenarios          []schedule.Scenario // mode Redis: the only rounds to run
+	unparked           bool                // mode Redis: servers restart without being parked
 	keep, sample       bool
 	disks              bool // each host has a file system of its own
 }
 
 // mixed reports whether one sentinel of that seed runs the older version.
 func (o options) mixed(mode schedule.Mode, seed uint64) bool {
-	return o.old != "" && !mode.Sharded() && mode != schedule.Proxy && mode != schedule.Witness && seed%8 == 0
+	return o.old != "" && !mode.Sharded() && !mode.Proxied() && mode != schedule.Witness && !mode.IsLayout() && seed%8 == 0
 }
 
 // olderNodes returns the names of the processes of that seed that run the older version.
@@ -86,10 +88,18 @@ func parseFlags() (o options, err error) {
 	flag.Uint64Var(&o.seed, "seed", 0, "run only this seed")
 	flag.Uint64Var(&o.from, "from", 1, "the first seed")
 	flag.IntVar(&o.faults, "faults", 200, "faults to schedule in each mode")
-	flag.IntVar(&o.parallel, "parallel", 0, "number of worlds to run concurrently (default 10; in modes proxy and shards, one for every two CPUs)")
+	flag.IntVar(&o.parallel, "parallel", 0, "number of worlds to run concurrently (default 10; with proxies, a cache or a standby, one for every two CPUs)")
 	flag.IntVar(&o.restores, "restores", 100, "point-in-time restores to check in each mode; 0 runs no backup")
 	flag.BoolVar(&o.keep, "keep", false, "also keep the directories of worlds that pass")
 	flag.BoolVar(&o.sample, "sample", false, "run only one round of two seeds in each mode, with both host sizes, and nothing on a host that cannot inject faults")
+	flag.Func("scenario", fmt.Sprint("in mode redis, run only this round of each seed; may be repeated: ", schedule.Scenarios()), func(name string) error {
+		if !slices.Contains(schedule.Scenarios(), schedule.Scenario(name)) {
+			return errors.New("unknown scenario")
+		}
+		o.scenarios = append(o.scenarios, schedule.Scenario(name))
+		return nil
+	})
+	flag.BoolVar(&o.unparked, "unparked", false, "in mode redis, restart the servers without parking them, which must cause a violation")
 	flag.Parse()
 	for name := range strings.SplitSeq(strings.ReplaceAll(*mode, "both", "default,no-loss"), ",") {
 		if !slices.Contains(schedule.Modes(), schedule.Mode(name)) {
@@ -102,6 +112,8 @@ func parseFlags() (o options, err error) {
 		return o, errors.New("-persistence does not apply to clusters: their faults depend on the seed's choice")
 	case o.persistence != "" && !slices.Contains(schedule.Persistences(), schedule.Persistence(o.persistence)):
 		return o, fmt.Errorf("unknown persistence %q: choose from %v", o.persistence, schedule.Persistences())
+	case (o.unparked || o.scenarios != nil) && !slices.Equal(o.modes, []schedule.Mode{schedule.Redis}):
+		return o, errors.New("-scenario and -unparked apply only to mode redis")
 	case flag.NArg() > 0:
 		return o, fmt.Errorf("unexpected argument %q", flag.Arg(0))
 	case o.faults < 1 || o.parallel < 0 || o.from < 1:
@@ -120,6 +132,9 @@ func parseFlags() (o options, err error) {
 		return o, err
 	}
 	_, err = exec.LookPath(o.binary)
+	if err == nil && slices.Contains(o.modes, schedule.Redis) {
+		_, err = exec.LookPath(redisProgram)
+	}
 	return o, errors.Join(err, os.MkdirAll(o.dir, 0o700))
 }
 
@@ -181,15 +196,17 @@ func (o options) plans(mode schedule.Mode) (plans []schedule.Plan) {
 			filter = filter.MixedProxy()
 		}
 		plan := schedule.Generate(seed, mode, filter).WithGrayRound(filter).WithDiskRound(filter)
-		if o.sample {
+		if o.scenarios != nil {
+			plan = plan.Only(o.scenarios...)
+		} else if o.sample {
 			plan = plan.Sample(len(plans) == sampleSeeds-1) // the last round is the disk round
 		}
 		if plans = append(plans, plan); faults == 0 && len(plans) > 100 {
 			return nil
 		}
 	}
-	switch { // these two modes share one sample
-	case o.sample && mode == schedule.ProxiedShards:
+	switch { // the two modes with shards share one sample, and one seed has every accident or tests a layout
+	case o.sample && (mode == schedule.ProxiedShards || mode == schedule.Accidents || mode.IsLayout()):
 		return plans[:1]
 	case o.sample && mode == schedule.Supervised:
 		return plans[len(plans)-1:]
@@ -201,7 +218,7 @@ func (o options) plans(mode schedule.Mode) (plans []schedule.Plan) {
 // and its short timeouts cannot hold without it.
 func (o options) worlds(mode schedule.Mode) int {
 	const most = 10
-	if mode == schedule.Proxy || mode == schedule.ProxiedShards {
+	if mode.Proxied() || mode.IsLayout() {
 		return cmp.Or(o.parallel, min(max(runtime.NumCPU()/2, 1), most))
 	}
 	return cmp.Or(o.parallel, most)

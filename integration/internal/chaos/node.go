@@ -31,6 +31,7 @@ const (
 type node struct {
 	index    int
 	sentinel bool
+	redis    bool // it runs redis-server
 	name     string
 	port     int
 	login    *client.Options // of the harness
@@ -136,6 +137,13 @@ func (w *world) hold(ctx context.Context, n *node, graceful bool) {
 func (w *world) terminate(ctx context.Context, n *node) {
 	n.signal(syscall.SIGTERM)
 	n.signal(syscall.SIGCONT) // wakes a paused process so that it can exit, as systemd does
+	if n.redis {
+		select {
+		case <-n.process.Done():
+		case <-time.After(redisShutdownTimeout):
+		}
+		return
+	}
 	select {
 	case <-n.process.Done():
 		if n.process.State().ExitCode() > 0 {

@@ -74,6 +74,10 @@ type singleFault struct {
 func guarantee(f schedule.Fault) judge.Guarantee {
 	master := f.Targets[0] == schedule.Master
 	switch {
+	case f.Kind.BlocksServer():
+		return judge.RequestBlocks
+	case f.Kind.IsAccident():
+		return judge.ClientExhausts
 	case f.Kind == schedule.Forget, f.Kind == schedule.BreakTunnels:
 		return judge.Forgotten
 	case f.Kind == schedule.Stall:

@@ -50,8 +50,11 @@ func (w *proxiedSet) deploy(ctx context.Context) {
 func (w *world) startProxy(host *sandbox.Host, port int, args ...string) {
 	n := &node{name: fmt.Sprint("proxy", len(w.proxies)), port: port, host: host, holds: 1, endOutage: func() {}}
 	n.address.Store(child.Host)
+	if w.secured() {
+		args = append([]string{"--lend-certificate"}, args...)
+	}
 	n.process = child.Process{Program: w.program(n.name), Dir: filepath.Join(w.dir, n.name), Args: slices.Concat([]string{
-		"proxy", "--port", strconv.Itoa(port), "--http-port", proxyHTTPPort, "--lend-certificate",
+		"proxy", "--port", strconv.Itoa(port), "--http-port", proxyHTTPPort,
 	}, args, w.toolArgs(reference.LocalProxyUser))}
 	n.process.Env = w.plan.HostSize().ProxyEnv()
 	w.check(os.MkdirAll(n.process.Dir, 0o700))
@@ -117,10 +120,12 @@ func (w *proxiedSet) runRound(ctx context.Context, round schedule.Round) {
 // injectWithBreak injects a fault, and concurrently breaks the tunnels if it says so.
 func (w *proxiedSet) injectWithBreak(ctx context.Context, f schedule.Fault) {
 	defer w.startBreak(ctx, f)()
-	switch f.Kind {
-	case schedule.Planned:
+	switch {
+	case f.Kind.IsAccident():
+		w.haveAccident(ctx, f)
+	case f.Kind == schedule.Planned:
 		w.failOver(ctx, f)
-	case schedule.BreakTunnels:
+	case f.Kind == schedule.BreakTunnels:
 		w.logf("%v", f)
 		sleep(ctx, f.At+pollInterval)
 	default:

@@ -90,7 +90,7 @@ func (w *proxiedSet) expectMessages(f singleFault, replaced bool) {
 	if lossless {
 		m.Lossless = append(m.Lossless, period)
 	}
-	if lossless || replaced || !slices.Contains(f.Targets, schedule.Master) {
+	if lossless || replaced || f.Kind.IsAccident() || !slices.Contains(f.Targets, schedule.Master) {
 		m.Ordinary = append(m.Ordinary, period)
 	}
 }

@@ -133,7 +133,7 @@ func (w *replicaSet) checkTopology(ctx context.Context) error {
 			return fmt.Errorf("%v reports %s (%s); the writable master is %s", s, field(v, "ip"), field(v, "flags"), w.master.ip())
 		case w.setting != "" && field(v, "parallel-syncs") != w.setting:
 			return fmt.Errorf("%v has lost the setting parallel-syncs %s", s, w.setting)
-		case w.plan.NoLoss && field(v, "no-loss-state") != "safe":
+		case w.plan.NoLoss && field(v, "no-loss-state") != w.bestNoLossState():
 			return fmt.Errorf("%v: no-loss-state is %q", s, field(v, "no-loss-state"))
 		}
 	}

@@ -45,14 +45,18 @@ func (w *replicaSet) masterIP(ctx context.Context) string {
 
 // roles returns the nodes indexed by schedule.Target.
 func (w *replicaSet) roles() []*node {
-	roles := slices.Concat(w.servers(), make([]*node, schedule.Servers-w.numServers), w.sentinels())
+	roles := make([]*node, schedule.StandbyServer(schedule.StandbyServers))
+	for i, t := range w.plan.Mode.SetServers() {
+		roles[t] = w.servers()[i]
+	}
+	copy(roles[schedule.Servers:], w.sentinels())
 	roles[schedule.Master], roles[w.master.index] = w.master, roles[schedule.Master]
 	return roles
 }
 
 func (w *replicaSet) beginRound(ctx context.Context) []*node {
 	roles := w.roles()
-	w.logf("ROUND %d: master and replicas = %v", w.result.rounds, roles[:w.numServers])
+	w.logf("ROUND %d: master and replicas = %v", w.result.rounds, roles[:min(w.numServers, schedule.Servers)])
 	w.changeSetting(ctx)
 	return roles
 }

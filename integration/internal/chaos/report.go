@@ -27,7 +27,10 @@ type counters struct {
 
 	backup backupStats
 
-	// Mode Proxy only.
+	// Mode Redis only: rounds in which an operator accepted a loss, the writes lost in them, and failed requests.
+	acceptances, acceptedLost, clientErrors int
+
+	// Mode Proxy only, except that mode Redis also counts failovers.
 	failovers                               int // changes of the server that acknowledges writes
 	messages, repeatedMessages, messageGaps int
 	// Client operations, and replies that a proxy recovered from a server after reconnecting.
@@ -80,6 +83,9 @@ func (t *totals) add(plan schedule.Plan, r result) {
 	t.migrations += r.migrations
 	t.migrated += r.migrated
 	t.failovers += r.failovers
+	t.acceptances += r.acceptances
+	t.acceptedLost += r.acceptedLost
+	t.clientErrors += r.clientErrors
 	t.operations += r.operations
 	t.messages += r.messages
 	t.repeatedMessages += r.repeatedMessages
@@ -110,11 +116,15 @@ func (t *totals) print(mode schedule.Mode) {
 	if mode.Sharded() {
 		specific = fmt.Sprintf("%d migrations started, %d succeeded", t.migrations, t.migrated)
 	}
-	if mode == schedule.Proxy {
+	if mode == schedule.Proxy || mode == schedule.Accidents {
 		specific = fmt.Sprintf("%d master changes, %d tunnels broken; %d operations through proxies and %d on key groups, %d replies recovered from receipts, slowest reply %.1fs; "+
 			"%d attempts timed out, %d of them ran",
 			t.failovers, t.brokenTunnels, t.operations, t.keyOperations, t.recovered, t.longestWait.Seconds(), t.timeouts, t.additional)
 		specific += fmt.Sprintf("; %d messages published, %d repeated, %d subscribers closed for a gap", t.messages, t.repeatedMessages, t.messageGaps)
+	}
+	if mode == schedule.Redis {
+		specific = fmt.Sprintf("%d master changes, %d failed requests; %d rounds left too few voters, and --accept-data-loss lost another %d writes; %s",
+			t.failovers, t.clientErrors, t.acceptances, t.acceptedLost, specific)
 	}
 	fmt.Printf("%s: %d of %d worlds failed; %d faults in %d rounds; %d of %d acknowledged writes lost; %s; slowest recovery %.1fs\n",
 		mode, t.failed, t.done, t.faults, t.rounds, t.lost, t.writes, specific, t.slowest.Seconds())
@@ -136,8 +146,8 @@ func (w *world) writeReport(ctx context.Context) {
 	if len(w.olderNodes) > 0 {
 		header += " OLD=" + w.options.old
 	}
-	if w.options.persistence != "" {
-		header += " CHAOSFLAGS=-persistence=" + w.options.persistence
+	if flags := w.options.replayFlags(); flags != nil {
+		header += " CHAOSFLAGS='" + strings.Join(flags, " ") + "'"
 	}
 	if w.options.restores == 0 {
 		header += " RESTORES=0"
@@ -159,6 +169,20 @@ func (w *world) writeReport(ctx context.Context) {
 		}
 		save(filepath.Join(n.name, "state.txt"), text)
 	}
+}
+
+// replayFlags returns the flags that change a seed's world, and have no variable in the Makefile.
+func (o options) replayFlags() (flags []string) {
+	if o.persistence != "" {
+		flags = append(flags, "-persistence="+o.persistence)
+	}
+	for _, name := range o.scenarios {
+		flags = append(flags, "-scenario="+string(name))
+	}
+	if o.unparked {
+		flags = append(flags, "-unparked")
+	}
+	return flags
 }
 
 // lostWrites lists the lost writes of the last round, and when each server was last seen with them.

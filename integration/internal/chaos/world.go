@@ -132,8 +132,14 @@ func runWorld(ctx context.Context, o options, plan schedule.Plan, restores int) 
 	if plan.Mode == schedule.ProxiedShards {
 		w.topology = &proxiedCluster{cluster{world: w}}
 	}
-	if plan.Mode == schedule.Proxy {
+	if plan.Mode == schedule.Proxy || plan.Mode == schedule.Accidents {
 		w.topology = &proxiedSet{replicaSet: replicaSet{world: w}, waits: map[*node][]interval{}}
+	}
+	if plan.Mode == schedule.Cache {
+		w.topology = &cache{replicaSet: replicaSet{world: w}}
+	}
+	if plan.Mode == schedule.Redis {
+		w.topology = &redisSet{replicaSet: replicaSet{world: w}}
 	}
 	hosts := w.numServers
 	if plan.Mode != schedule.Cluster {
@@ -159,7 +165,8 @@ func runWorld(ctx context.Context, o options, plan schedule.Plan, restores int) 
 	w.awaitRecovery(ctx, time.Now())
 	w.checkFullSyncs(nil)
 	w.checkRound(ctx)
-	if o.restores > 0 && !w.failed() {
+	// A restore is judged without deletions or accepted losses.
+	if o.restores > 0 && !plan.Mode.IsLayout() && plan.Mode != schedule.Redis && !w.failed() {
 		w.runWithBackup(ctx, restores, func() { w.runRounds(ctx) })
 	} else {
 		w.runRounds(ctx)
@@ -197,6 +204,7 @@ func (w *world) runRounds(ctx context.Context) {
 
 func (w *world) runRound(ctx context.Context, round schedule.Round) {
 	w.resetEvidence()
+	w.round.NoLoss = w.round.NoLoss || round.Lossless
 	w.result.rounds++
 	w.result.faults += len(round.Faults)
 	roles := w.topology.beginRound(ctx)

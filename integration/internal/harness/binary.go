@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"syscall"
 	"testing"
@@ -89,8 +90,8 @@ func buildShared(name, path string, update func(shared string) error) error {
 }
 
 // build builds the module in dir. It uses the tests' flags, so that packages come from the build cache.
-func build(dir, output string) error {
-	cmd := exec.Command("go", "build", "-pgo=off", "-o", output, ".")
+func build(dir, output string, flags ...string) error {
+	cmd := exec.Command("go", slices.Concat([]string{"build", "-pgo=off", "-o", output}, flags, []string{"."})...)
 	cmd.Dir, cmd.Env = dir, append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("%w\n%s", err, out)
@@ -103,6 +104,14 @@ func BuildTool(t *testing.T, dir string) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), filepath.Base(dir))
 	Must(t, buildShared(filepath.Base(dir), path, func(shared string) error { return build(RepoPath(dir), shared) }))
+	return path
+}
+
+// BuildWithFailpoints builds a binary in which the variable VEDETTE_MISTAKE enables a seeded bug.
+func BuildWithFailpoints(t *testing.T) string {
+	t.Helper()
+	path := filepath.Join(t.TempDir(), "vedette")
+	Must(t, buildShared("vedette-failpoints", path, func(shared string) error { return build(RepoPath("."), shared, "-tags=failpoints") }))
 	return path
 }
 

@@ -39,6 +39,14 @@ func (s *Set) AddRestartableProxy(args ...string) Proxy {
 	return x.launch()
 }
 
+// AsApplication describes the port of p, so that [Dial] and [Query] log in to it as the application.
+func (s *Set) AsApplication(p *Process) *Process {
+	view := At(p.Addr())
+	view.TLS, view.hub = p.TLS, p.hub
+	view.login = []string{"AUTH", s.Password()}
+	return view
+}
+
 // HandOver restarts the proxy as systemctl restart does.
 func (x Proxy) HandOver() {
 	x.T.Helper()

@@ -2,7 +2,7 @@
 # Builds the Docker image of the test hosts unless it exists, and prints its name: Debian with systemd and
 # sshd. It needs root and debootstrap, but no image registry. DEBIAN_MIRROR=URL selects a mirror.
 set -euo pipefail
-packages=systemd,systemd-sysv,dbus,openssh-server,iproute2,iputils-ping,procps,nftables,sudo
+packages=systemd,systemd-sysv,dbus,openssh-server,iproute2,iputils-ping,procps,nftables,sudo,redis-server,redis-sentinel
 base=vedette-test-debian:$(echo $packages | sha256sum | head -c 12)
 image=vedette-test-host:$(sha256sum <"$0" | head -c 12)
 
@@ -15,6 +15,7 @@ bootstrap() {
 	chmod 755 "$root"
 	echo force-unsafe-io | install -D -m 644 /dev/stdin "$root/etc/dpkg/dpkg.cfg.d/no-fsync"
 	debootstrap --variant=minbase --include=$packages bookworm "$root" ${DEBIAN_MIRROR:-} | tail -n 5
+	cp "$root"/var/cache/apt/archives/redis-*.deb "$root"/usr/src
 	rm -rf "$root"/var/cache/apt/archives/*.deb "$root"/var/lib/apt/lists/* "$root"/usr/share/{doc,locale,man}/*
 	tar -C "$root" -c . | docker import - "$base"
 }
@@ -27,6 +28,8 @@ configure() {
 		sys-fs-fuse-connections.mount dev-hugepages.mount proc-sys-fs-binfmt_misc.automount; do
 		ln -sf /dev/null "/etc/systemd/system/$unit"
 	done
+	# A test that needs Debian's Redis installs it from /usr/src.
+	dpkg --purge redis-server redis-sentinel redis-tools
 	: >/etc/machine-id
 	: >/etc/apt/sources.list
 	rm -f /var/lib/dbus/machine-id

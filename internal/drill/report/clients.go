@@ -20,6 +20,19 @@ func clientRows(c *drill.Clients) [][]any {
 		row("Sentinel-aware", c.Sentinel), row("behind the proxy", c.Proxy)}
 }
 
+// noLossVerdict states that the drill has verified no-loss mode over Redis, or returns "".
+func noLossVerdict(r *drill.Report) string {
+	verified, lost := r.VerifiedWrites(), 0
+	if verified == 0 {
+		return ""
+	}
+	for i := range r.Rounds {
+		lost += r.Rounds[i].Writes.Lost
+	}
+	return fmt.Sprintf("No-loss mode: none of %s acknowledged writes behind the proxy was lost. Direct connections have no guarantee, and lost %s.",
+		Thousands(verified), Thousands(lost))
+}
+
 // clientLines compares the two kinds of clients in each round. It returns nil if no proxy was used.
 func clientLines(rounds []drill.Round, p screen.Painter) (lines []string) {
 	const format = "  %-18s%8s%8s%13s%12s%8s%15s"

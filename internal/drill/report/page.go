@@ -17,7 +17,7 @@ var pageText string
 func Page(w io.Writer, r *drill.Report) error {
 	t, err := template.New("page").Funcs(template.FuncMap{
 		"thousands": Thousands, "overview": overview, "zoomed": zoomed, "phases": phases,
-		"text": displayText, "line": displayLine, "clientRows": clientRows,
+		"text": displayText, "line": displayLine, "clientRows": clientRows, "noLossVerdict": noLossVerdict,
 		"title": Title, "restored": restoredText, "restoreFigures": restoreFigures, "restoreNote": func() string { return restoreNote },
 		"when":  func(r *drill.Report) string { return r.Began.Format("2 January 2006, 15:04:05 MST") },
 		"short": func(s string) string { return strings.TrimSuffix(s, ".") },

@@ -60,6 +60,9 @@ func Verdict(r *drill.Report, p screen.Painter) []string {
 	}
 	lines = append(lines, clientLines(r.Rounds, p)...)
 	lines = append(lines, pauseLines(r.LongestPause(), p)...)
+	if text := noLossVerdict(r); text != "" {
+		lines = append(lines, p.Green("  ok      ")+text)
+	}
 	for _, problem := range r.Problems {
 		lines = append(lines, p.Red("  FAILED  ")+displayText(problem))
 	}
@@ -111,6 +114,9 @@ func roundLines(r *drill.Round, p screen.Painter) []string {
 	row("recovered after", f.Whole, "all nodes are healthy")
 	row("write outage", f.Outage, "longest of any writer; the objective is "+r.Objectives.MaxOutage.Words())
 	lost := fmt.Sprintf("of %s acknowledged; the objective is %d", Thousands(r.Writes.Checked), r.Objectives.MaxLost)
+	if r.Objectives.IgnoresDirectLoss {
+		lost = fmt.Sprintf("of %s acknowledged on direct connections", Thousands(r.Writes.Checked))
+	}
 	lines = append(lines, fmt.Sprintf("  %-26s %8s     %s", "writes lost", Thousands(r.Writes.Lost), p.Dim(lost)))
 	return append(append(lines, missingLines(r.Writes, p)...), "")
 }

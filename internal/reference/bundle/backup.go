@@ -98,7 +98,7 @@ func (s *Spec) HasBackupUser() bool {
 }
 
 // SetBackup makes Save write a backup bundle. files replaces S3CredentialsFile or S3CAFile; nil contents
-// delete one. An encrypted backup gets a key unless the directory has one: a key is never replaced or
+// delete one. An encrypted backup gets a key unless the directory has one: a key is never
 // deleted, because stored backups need it.
 func (d *Directory) SetBackup(b BackupSpec, files map[string][]byte) error {
 	if err := b.Validate(); err != nil {
@@ -136,6 +136,22 @@ func (d *Directory) PrepareBackups(files map[string][]byte) error {
 		}
 	}
 	return fmt.Errorf("%s is not an age private key, as written by age-keygen", d.File(IdentityFile))
+}
+
+// AddBackupKey makes [Directory.PrepareBackups] choose a new key. The former ones stay, because stored backups need them.
+func (d *Directory) AddBackupKey() error {
+	former, err := d.OptionalFile(IdentityFile)
+	if err == nil && former == nil {
+		err = fmt.Errorf("there is no %s: the backups are not encrypted, or you keep their key elsewhere", d.File(IdentityFile))
+	}
+	if err != nil {
+		return err
+	}
+	identity, err := age.GenerateX25519Identity()
+	if err == nil {
+		d.stage(IdentityFile, append([]byte(identity.String()+"\n"), former...))
+	}
+	return err
 }
 
 func (d *Directory) stage(name string, contents []byte) {

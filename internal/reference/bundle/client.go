@@ -36,7 +36,7 @@ func (d *Directory) IssueClient(user string, now time.Time) (dir string, err err
 	if err != nil {
 		return "", err
 	}
-	return d.File(path.Join(ClientsDir, user)), writeFiles(d.Path, files)
+	return d.File(path.Join(ClientsDir, user)), WriteFiles(d.Path, files)
 }
 
 func (d *Directory) clientFiles(user string, now time.Time) (map[string][]byte, error) {

@@ -17,6 +17,7 @@ import (
 
 	"github.com/vedette-ha/vedette/internal/acl/passwords"
 	"github.com/vedette-ha/vedette/internal/admin"
+	"github.com/vedette-ha/vedette/internal/client"
 	"github.com/vedette-ha/vedette/internal/platform/atomicfile"
 	"github.com/vedette-ha/vedette/internal/reference"
 	"github.com/vedette-ha/vedette/internal/reference/ca"
@@ -24,7 +25,7 @@ import (
 
 // Files of a deployment directory, besides CAFile, ProfileFile and the secrets.
 const (
-	specFile     = "deployment.json"
+	SpecFile     = "deployment.json"
 	caKeyFile    = "tls/ca.key"
 	operatorFile = "tls/operator.pem"
 	// ApplicationDir holds everything that an application needs, and nothing else.
@@ -36,6 +37,7 @@ type Directory struct {
 	Path    string
 	Spec    Spec
 	Secrets reference.Secrets
+	Dial    client.DialFunc // for all connections to the deployment; nil connects directly
 
 	ca       *ca.Authority
 	otherCA  *x509.Certificate // also trusted, while one of the two replaces the other
@@ -50,7 +52,7 @@ func New(path string, spec Spec, now time.Time) (d *Directory, err error) {
 	spec.Format, spec.ID = format, randomHex(8)
 	spec.adoptCurrentRevision()
 	spec.AppliedRevision, spec.KeepsSavePoints = spec.Revision, false
-	spec.SentinelSettings = spec.WithWitnessDefault()
+	spec.SentinelSettings = spec.WithLayoutDefaults()
 	if err := spec.Validate(); err != nil {
 		return nil, err
 	}
@@ -66,12 +68,12 @@ func randomHex(size int) string {
 }
 
 // ErrNoDeployment means that a directory was not written by Save.
-var ErrNoDeployment = errors.New("no " + specFile)
+var ErrNoDeployment = errors.New("no " + SpecFile)
 
 // Open reads a deployment directory.
 func Open(path string) (*Directory, error) {
 	d := &Directory{Path: path, Secrets: reference.Secrets{}}
-	text, err := os.ReadFile(d.File(specFile))
+	text, err := os.ReadFile(d.File(SpecFile))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("%s contains %w", path, ErrNoDeployment)
 	} else if err != nil {
@@ -81,7 +83,7 @@ func Open(path string) (*Directory, error) {
 		err = d.Spec.Validate()
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", d.File(specFile), err)
+		return nil, fmt.Errorf("%s: %w", d.File(SpecFile), err)
 	}
 	if d.Spec.Revision > reference.Revision() {
 		return nil, fmt.Errorf("a newer version of Vedette has written %s; use that version", path)
@@ -173,7 +175,7 @@ func (d *Directory) IsNew() bool { return d.caKey != nil }
 
 // WriteFile replaces a file of an existing directory.
 func (d *Directory) WriteFile(name string, contents []byte) error {
-	return writeFiles(d.Path, map[string][]byte{name: contents})
+	return WriteFiles(d.Path, map[string][]byte{name: contents})
 }
 
 // IsCurrent reports whether the bundle at path is from the last Save, which may have been interrupted, and has
@@ -215,12 +217,14 @@ func (d *Directory) Access(now time.Time) (admin.Access, error) {
 	if err != nil {
 		return admin.Access{}, err
 	}
-	return b.Access()
+	a, err := b.Access()
+	a.Sentinel.Dial, a.Node.Dial = d.Dial, d.Dial
+	return a, err
 }
 
 // update writes files to an existing directory.
 func (d *Directory) update(files map[string][]byte) error {
-	if err := writeFiles(d.Path, d.unsaved); err != nil { // before the description that needs them
+	if err := WriteFiles(d.Path, d.unsaved); err != nil { // before the description that needs them
 		return err
 	}
 	for _, host := range d.Spec.Retired {
@@ -228,7 +232,7 @@ func (d *Directory) update(files map[string][]byte) error {
 			return err
 		}
 	}
-	return writeFiles(d.Path, files)
+	return WriteFiles(d.Path, files)
 }
 
 // render returns the files that Save writes.
@@ -243,7 +247,7 @@ func (d *Directory) render(now time.Time, renewClients bool) (files map[string][
 		return nil, err
 	}
 	renewClients = renewClients || reissue
-	if files[specFile], err = d.specText(); err != nil {
+	if files[SpecFile], err = d.specText(); err != nil {
 		return nil, err
 	}
 	if err := d.renderBundles(files, now); err != nil {
@@ -311,25 +315,25 @@ func (d *Directory) create(files map[string][]byte) error {
 		return err
 	}
 	if _, err := os.Stat(d.Path); err == nil { // may be a mount point or the working directory
-		return writeFiles(d.Path, files)
+		return WriteFiles(d.Path, files)
 	}
 	temp, err := os.MkdirTemp(filepath.Dir(d.Path), ".vedette-init-")
 	if err != nil {
 		return err
 	}
 	defer os.RemoveAll(temp)
-	if err := writeFiles(temp, files); err != nil {
+	if err := WriteFiles(temp, files); err != nil {
 		return err
 	}
 	return os.Rename(temp, d.Path)
 }
 
-// writeFiles writes files that only their owner can read, and deletes those whose contents are nil.
-func writeFiles(dir string, files map[string][]byte) error {
+// WriteFiles writes files that only their owner can read, and deletes those whose contents are nil.
+func WriteFiles(dir string, files map[string][]byte) error {
 	// The description goes first, so that no bundle has a serial number that could be used again.
 	names := slices.Sorted(maps.Keys(files))
-	if i := slices.Index(names, specFile); i >= 0 {
-		names = slices.Insert(slices.Delete(names, i, i+1), 0, specFile)
+	if i := slices.Index(names, SpecFile); i >= 0 {
+		names = slices.Insert(slices.Delete(names, i, i+1), 0, SpecFile)
 	}
 	for _, name := range names {
 		path := filepath.Join(dir, name)

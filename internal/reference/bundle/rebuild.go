@@ -199,7 +199,7 @@ func (r *Rebuild) Save(data map[string]*os.File, now time.Time) error {
 // hosts turn out to be intact.
 func (d *Directory) keepReplaced() (err error) {
 	dir, files := path.Join("before-rebuild", strconv.Itoa(d.Spec.Serial)), map[string][]byte{}
-	if files[specFile], err = d.OptionalFile(specFile); err != nil {
+	if files[SpecFile], err = d.OptionalFile(SpecFile); err != nil {
 		return err
 	}
 	for name, value := range d.Secrets {
@@ -209,7 +209,7 @@ func (d *Directory) keepReplaced() (err error) {
 			files[string(name)] = old
 		}
 	}
-	return writeFiles(d.File(dir), files)
+	return WriteFiles(d.File(dir), files)
 }
 
 // Responding returns the addresses at which a data server or sentinel of the deployment still runs.
@@ -242,7 +242,11 @@ func (d *Directory) Responding(ctx context.Context, others []string) []string {
 // probe reports whether addr presents a certificate from the deployment's CA, even an expired one, or
 // accepts a connection and stays silent. It needs no password, so no rotation can hide a host.
 func (d *Directory) probe(ctx context.Context, addr string) (ours, silent bool) {
-	conn, err := (&net.Dialer{Timeout: requestTimeout}).DialContext(ctx, "tcp", addr)
+	dial := d.Dial
+	if dial == nil {
+		dial = (&net.Dialer{Timeout: requestTimeout}).DialContext
+	}
+	conn, err := dial(ctx, "tcp", addr)
 	if err != nil {
 		return false, false
 	}

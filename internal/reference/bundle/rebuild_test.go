@@ -125,7 +125,7 @@ func TestRebuildOfWitnessLayout(t *testing.T) {
 		for _, witness := range []bool{true, false} {
 			d := saved(t, time.Now())
 			d.Spec.Hosts = hosts(true)
-			d.Spec.SentinelSettings = d.Spec.WithWitnessDefault()
+			d.Spec.SentinelSettings = d.Spec.WithLayoutDefaults()
 			r, err := d.PlanRebuild(hosts(witness), map[string]*desired.Export{d.Spec.Master: stored}, time.Now())
 			check(t, err)
 			line := reference.ConsistencyLine(d.Spec.Master)

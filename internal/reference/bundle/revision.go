@@ -35,7 +35,7 @@ func (d *Directory) Update(now time.Time, dryRun bool) (added []string, err erro
 		return added, nil
 	}
 	// The secrets go first, because Open needs those of the saved revision.
-	if err := writeFiles(d.Path, secrets); err != nil {
+	if err := WriteFiles(d.Path, secrets); err != nil {
 		return nil, err
 	}
 	return added, d.Save(now, false)

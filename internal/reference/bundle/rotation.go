@@ -187,7 +187,7 @@ func (d *Directory) BeginRotation(kind RotationKind, unmanaged map[string][]desi
 		}
 		files[newCAFile], files[oldCAFile] = slices.Concat(next.CertPEM(), key), d.ca.CertPEM()
 	}
-	if err := writeFiles(d.Path, files); err != nil {
+	if err := WriteFiles(d.Path, files); err != nil {
 		return err
 	}
 	s.MarkRunning()
@@ -199,7 +199,7 @@ func (d *Directory) BeginRotation(kind RotationKind, unmanaged map[string][]desi
 	return d.saveSpec()
 }
 
-// specText returns the content of specFile. During a rotation, older releases must reject it: they would
+// specText returns the content of SpecFile. During a rotation, older releases must reject it: they would
 // forget the rotation, so that the old passwords stay valid, or the bundles drop a CA that is still in use.
 func (d *Directory) specText() ([]byte, error) {
 	s := d.Spec.stamped()
@@ -214,7 +214,7 @@ func (d *Directory) saveSpec() error {
 	if err != nil {
 		return err
 	}
-	return writeFiles(d.Path, map[string][]byte{specFile: text})
+	return WriteFiles(d.Path, map[string][]byte{SpecFile: text})
 }
 
 // NewSecrets returns the values to which the rotation changes its secrets.

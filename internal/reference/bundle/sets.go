@@ -226,7 +226,7 @@ func (s *Spec) AddSets(sets ...Set) {
 					masters[(other.FirstHost+n)%len(masters)]++
 				}
 			}
-			set.FirstHost, set.SentinelSettings = slices.Index(masters, slices.Min(masters)), s.Only(set).WithWitnessDefault()
+			set.FirstHost, set.SentinelSettings = slices.Index(masters, slices.Min(masters)), s.Only(set).WithLayoutDefaults()
 		}
 		s.Put(set)
 	}

@@ -164,13 +164,16 @@ func (s *Spec) ServerAddrs() (addrs []string) {
 // Witnesses returns the number of hosts without a data server.
 func (s *Spec) Witnesses() int { return len(s.Hosts) - len(s.DataHosts()) }
 
-// WithWitnessDefault returns the sentinel settings of a new deployment. With two data hosts, they include
-// no-loss-prefer consistency. It is stored like an operator's setting, so that no update changes it.
-func (s *Spec) WithWitnessDefault() []string {
-	if len(s.DataHosts()) != 2 || !s.Reference(s.Revision, nil).MayDefaultToConsistency() {
-		return s.SentinelSettings
+// WithLayoutDefaults returns the sentinel settings of a new deployment. With two data hosts, they include
+// no-loss-prefer consistency, and with a distant standby, confirm-cold-start. Both are stored like an operator's
+// settings, so that no update changes them.
+func (s *Spec) WithLayoutDefaults() []string {
+	d := s.Reference(s.Revision, nil)
+	lines := slices.Concat(s.SentinelSettings, d.ColdStartLines())
+	if len(s.DataHosts()) != 2 || !d.MayDefaultToConsistency() {
+		return lines
 	}
-	return append(slices.Clone(s.SentinelSettings), reference.ConsistencyLine(s.Master))
+	return append(lines, reference.ConsistencyLine(s.Master))
 }
 
 // withoutWitnessDefault returns the sentinel settings for a deployment that has outgrown two data hosts.
@@ -356,5 +359,5 @@ func (s *Spec) unknownHost(name string) error {
 func (s *Spec) SameRequest(other *Spec) bool {
 	sameHost := func(a, b Host) bool { return a.Name == b.Name && a.Zone == b.Zone && a.Witness == b.Witness }
 	return s.Master == other.Master && s.Ports == other.Ports && s.ValidForDays == other.ValidForDays && slices.EqualFunc(s.Hosts, other.Hosts, sameHost) &&
-		slices.Equal(s.Names, other.Names) && slices.Equal(s.ServerSettings, other.ServerSettings) && slices.Equal(s.WithWitnessDefault(), other.WithWitnessDefault())
+		slices.Equal(s.Names, other.Names) && slices.Equal(s.ServerSettings, other.ServerSettings) && slices.Equal(s.WithLayoutDefaults(), other.WithLayoutDefaults())
 }

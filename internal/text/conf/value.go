@@ -5,6 +5,8 @@ import (
 	"math"
 	"strconv"
 	"strings"
+
+	"github.com/vedette-ha/vedette/internal/text/bytecount"
 )
 
 var (
@@ -31,46 +33,13 @@ func FormatBool(v bool) string {
 	return "no"
 }
 
-// ParseMemory parses a byte count with an optional case-insensitive unit: b, k (1000), kb (1024), m,
-// mb, g or gb. Signs and fractions are invalid. As in Redis, a missing number means 0, and values
-// saturate at 2^64-1.
+// ParseMemory parses a byte count, as [bytecount.Parse] does.
 func ParseMemory(s string) (uint64, error) {
-	digits := strings.TrimRight(s, "bBkKmMgG")
-	unit, ok := memoryUnit(strings.ToLower(s[len(digits):]))
+	n, ok := bytecount.Parse(s)
 	if !ok {
 		return 0, errNotMemory
 	}
-	if digits == "" {
-		return 0, nil
-	}
-	n, err := strconv.ParseUint(digits, 10, 64)
-	switch {
-	case errors.Is(err, strconv.ErrRange), err == nil && n > math.MaxUint64/unit:
-		return math.MaxUint64, nil
-	case err != nil:
-		return 0, errNotMemory
-	}
-	return n * unit, nil
-}
-
-func memoryUnit(s string) (bytes uint64, ok bool) {
-	switch s {
-	case "", "b":
-		return 1, true
-	case "k":
-		return 1000, true
-	case "kb":
-		return 1 << 10, true
-	case "m":
-		return 1000 * 1000, true
-	case "mb":
-		return 1 << 20, true
-	case "g":
-		return 1000 * 1000 * 1000, true
-	case "gb":
-		return 1 << 30, true
-	}
-	return 0, false
+	return n, nil
 }
 
 // ParseMemoryPercent is like [ParseMemory] but also accepts a percentage. As in Redis, percentages are

@@ -62,6 +62,9 @@ type class struct {
 	usesCursor bool
 	quick      bool // it is too fast to hang a server
 	topology   bool // its reply names cluster nodes
+	// These decide whether its reply needs a marker. Unlike writes, changesData excludes PUBLISH and CONFIG SET.
+	changesData, readsData bool
+	listsChannels          bool
 }
 
 func (c class) hasIdentifiers() bool { return c.usesCursor || c.kind == kindIdentifier }
@@ -82,6 +85,7 @@ func newClassTable() classTable {
 		if slices.Contains(d.Flags, "BLOCKING") {
 			c.kind = kindBlocking
 		}
+		c.changesData, c.readsData = slices.Contains(d.Flags, "WRITE"), slices.Contains(d.Flags, "READONLY")
 		c.quick = slices.Contains(d.Flags, "FAST")
 		t[d.Name] = c
 		if parent, _, ok := strings.Cut(d.Name, " "); ok {
@@ -100,7 +104,8 @@ func newClassTable() classTable {
 	} {
 		t.update(names, func(c *class) { c.kind = k })
 	}
-	t.update("EVAL,EVALSHA,FCALL", func(c *class) { c.policy, c.writes = replayWithProof, true })
+	t.update("EVAL,EVALSHA,FCALL", func(c *class) { c.policy, c.writes, c.changesData = replayWithProof, true, true })
+	t.update("PUBSUB CHANNELS", func(c *class) { c.listsChannels = true })
 	t.update("EVAL,EVALSHA,FCALL,EVAL_RO,EVALSHA_RO,FCALL_RO", func(c *class) { c.runsCode = true })
 	t.update("EXEC", func(c *class) { c.policy = replayWithProof })
 	t.update("PUBLISH,SPUBLISH,FT.CONFIG,SCRIPT FLUSH,SCRIPT KILL,FUNCTION KILL", func(c *class) { c.writes = true })
@@ -135,7 +140,7 @@ func (t classTable) classify(args [][]byte) class {
 	}
 	switch {
 	case !known:
-		return class{policy: replayWithProof, writes: true, unknown: true, runsCode: true}
+		return class{policy: replayWithProof, writes: true, changesData: true, unknown: true, runsCode: true}
 	case c.blockOpt && optionIndex(args, "BLOCK") < 0,
 		c.kind == kindPassthrough && len(args) == 3 && resp.Is(args[1], "REPLY") && resp.Is(args[2], "ON"):
 		c.kind = kindPlain

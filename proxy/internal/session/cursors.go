@@ -21,14 +21,17 @@ func (sh *Shared) SetServers(addrs []string) {
 	sh.servers = addrs
 }
 
-// noteCursorOrigin records which process has the cursor server's address.
-func (sh *Shared) noteCursorOrigin(o origin) {
-	port := sh.lock()
-	defer port.Unlock()
-	if port.cursorOrigin != (origin{}) && port.cursorOrigin != o {
-		port.switchedAt = sh.Now
+// noteCursorServer records the session's process, if that has the cursor server's address.
+func (s *Session) noteCursorServer() {
+	if !s.onCursorServer() {
+		return
 	}
-	port.cursorOrigin = o
+	port := s.shared.lock()
+	defer port.Unlock()
+	if port.cursorServer != "" && port.cursorServer != s.link.Server {
+		port.switchedAt = s.now()
+	}
+	port.cursorServer = s.link.Server
 }
 
 func (s *Session) onCursorServer() bool {
@@ -43,8 +46,8 @@ func (s *Session) WantedServer() string {
 	}
 	args := sh.parse(s.bytesOf(&p[0], s.sentBytes))
 	if t, at := usedIdentifiers(p[0].kind, args); len(at) > 0 {
-		issuer, _ := s.cursors.issuerOf(sh, t, args, at[0])
-		if i := slices.IndexFunc(sh.servers, func(addr string) bool { return sh.ProcessAt(addr) == issuer.server }); i >= 0 {
+		issuer := s.cursors.resolve(sh, t, args, at[0]).issuer
+		if i := slices.IndexFunc(sh.servers, func(addr string) bool { return sh.ProcessAt(addr) == issuer }); i >= 0 {
 			return sh.servers[i]
 		}
 	}
@@ -64,6 +67,19 @@ func (s *Session) visit(r *request) bool {
 	}
 	if s.sent == 0 {
 		r.moved, s.cursors.visiting = true, true
+		s.detach()
+	}
+	return true
+}
+
+// renewsLink reconnects a session that has connected before a restart of its server was noticed, and so cannot tell
+// which process it has. It reports whether r, the next unsent request, must wait.
+func (s *Session) renewsLink(r *request) bool {
+	if s.link.Server == s.shared.ProcessAt(s.link.address()) || r.moved || !s.canVisit() {
+		return false
+	}
+	if s.sent == 0 {
+		r.moved = true
 		s.detach()
 	}
 	return true

@@ -126,7 +126,7 @@ func (n *node) dial() net.Conn {
 func (d *driver) connect() {
 	if d.Phase() == Detached {
 		d.conn = d.target.dial()
-		d.Connect(Upstream{Server: d.target.addr, LooksLocal: d.looksLocal})
+		d.Connect(Upstream{Server: d.shared.ProcessAt(d.target.addr), LooksLocal: d.looksLocal})
 	}
 }
 

@@ -130,8 +130,8 @@ func (s *Session) checkAuth(v resp.Value) {
 // of ROLE, which the client's ACL user may not be allowed to run.
 func (s *Session) handshake() {
 	s.phase = Handshaking
-	if !s.resumed && s.shared.lacksSessions(s.link.Server) {
-		s.ask(s.identifyPlain, "HELLO")
+	if s.marks() || (!s.resumed && s.shared.lacksSessions(s.link.Server)) {
+		s.handshakePlain()
 		return
 	}
 	var hello resp.Value
@@ -166,14 +166,15 @@ func (s *Session) attach(hello, v resp.Value) {
 		s.restore(origin{server: s.link.Server}, 0, false)
 	default:
 		tableID, runID, durable, next, replies := v.Array[0], v.Array[1], v.Array[2], v.Array[3], v.Array[4]
-		if s.writes.durable && durable.Int == 0 && replies.IsNull() && s.link.Addr == s.lastAddr && runID.Text() != s.origin.runID {
+		restarted := s.link.Addr == s.lastAddr && s.origin.runID != "" && runID.Text() != s.origin.runID
+		if s.writes.durable && durable.Int == 0 && replies.IsNull() && restarted {
 			// The emptied master would acknowledge writes that the coming failover discards. Wait for
 			// the sentinels to replace it.
 			s.reject("the master has restarted without its data (no-loss mode)")
 			return
 		}
 		if !s.shared.acceptMaster(process{s.link.Addr, runID.Text(), resume.ID(tableID.Str)}, durable.Int == 1) {
-			s.reject(causeUnconfirmed)
+			s.reject(CauseUnconfirmed)
 			return
 		}
 		s.lastAddr = s.link.Addr
@@ -184,6 +185,7 @@ func (s *Session) attach(hello, v resp.Value) {
 		}
 		s.shared.Recovered += s.first - before
 		s.writes.durable = durable.Int == 1
+		s.identified(runID.Text())
 		s.restore(origin{s.link.Server, runID.Text()}, uint64(next.Int), !replies.IsNull())
 	}
 }
@@ -192,12 +194,14 @@ func (s *Session) attach(hello, v resp.Value) {
 func (s *Session) attachPlain(hello resp.Value) {
 	switch {
 	case s.refused(hello):
+	case s.shared.Master.Undecided && !s.cfg.ReadOnly:
+		s.reject(causeUndecided)
 	case s.link.LooksLocal && s.exposed == 0:
 		s.fail(errLooksLocal, ServerClosed)
 	case s.link.LooksLocal:
 		s.Close(StateLost)
 	case s.checkServer(hello):
-		s.writes.durable = false
+		s.writes.durable = s.marks()
 		s.restore(origin{server: s.link.Server}, 0, false)
 	}
 }
@@ -250,9 +254,7 @@ func (s *Session) restore(o origin, recorded uint64, proven bool) {
 	}
 	s.origin = o
 	s.link.number = s.shared.numberConnection(o)
-	if s.onCursorServer() {
-		s.shared.noteCursorOrigin(o)
-	}
+	s.noteCursorServer()
 	if !(clustered{s}).restore() {
 		return
 	}

@@ -13,6 +13,9 @@ import (
 // searches, and client IDs. A connection pool may get one on one connection and use it on another, so the port records
 // their issuers. Where the issuer is out of reach, a scan restarts, which repeats elements, as SCAN may do anyway, but
 // skips none. Any other identifier is replaced by one that does not exist.
+//
+// Two servers can issue the same number. The later one is then given to the client as an *alias*, the number plus a
+// multiple of a step, so that a number means one thing on a port. Search cursors are random, and need none.
 
 const (
 	maxCursors = 100_000
@@ -20,6 +23,11 @@ const (
 	// obtained through another proxy, is assumed to come from the old one.
 	foreignCursorTime = 10 * time.Second
 	unusedID          = "9223372036854775807"
+
+	cursorAliasStep = 1_000_000_000_000_000
+	// clientAliasStep is smaller, because some clients hold an ID in a float64. With maxAliases, it stays below 2^53.
+	clientAliasStep = 1_000_000_000_000
+	maxAliases      = 9000
 )
 
 // identifierType separates identifiers with equal values. Its values are saved.
@@ -28,8 +36,9 @@ type identifierType uint8
 const (
 	scanCursor identifierType = iota
 	clientID
-	helloID // a client ID that a client of the read port may have taken from HELLO
+	helloID // the slot of cursorState.received for the client ID in the reply to HELLO
 	searchCursor
+	cursorAlias
 )
 
 // identifierKey is the hash of an identifier's type, value and context.
@@ -37,7 +46,7 @@ type identifierKey uint64
 
 type identifier struct {
 	key    identifierKey
-	issuer origin
+	issuer string // an [Upstream.Server]; empty if there are several candidates
 }
 
 func keyOf(t identifierType, parts ...[]byte) identifierKey {
@@ -47,7 +56,7 @@ func keyOf(t identifierType, parts ...[]byte) identifierKey {
 }
 
 // scanKey returns the key of a cursor for the collection and pattern of a scan.
-func scanKey(args [][]byte, cursor []byte) identifierKey {
+func scanKey(t identifierType, args [][]byte, cursor []byte) identifierKey {
 	at := cursorIndex(args)
 	parts := append([][]byte{cursor}, args[1:at]...)
 	for i := at + 1; i+1 < len(args); i++ {
@@ -55,7 +64,7 @@ func scanKey(args [][]byte, cursor []byte) identifierKey {
 			parts = append(parts, args[i+1])
 		}
 	}
-	return keyOf(scanCursor, parts...)
+	return keyOf(t, parts...)
 }
 
 func cursorIndex(args [][]byte) int {
@@ -76,7 +85,8 @@ func usedIdentifiers(k kind, args [][]byte) (t identifierType, at []int) {
 		return 0, nil
 	}
 	for i, follows := 1, false; i < len(args); i++ {
-		if _, isNumber := resp.ParseInt(args[i]); follows && isNumber {
+		id, isNumber := resp.ParseInt(args[i])
+		if follows && isNumber && id > 0 { // no server issues any other
 			at = append(at, i)
 		} else {
 			follows = resp.Is(args[i], "ID") || resp.Is(args[i], "UNBLOCK") || resp.Is(args[i], "REDIRECT")
@@ -88,134 +98,99 @@ func usedIdentifiers(k kind, args [][]byte) (t identifierType, at []int) {
 // cursorState is what a session knows about identifiers.
 type cursorState struct {
 	received [searchCursor]identifier // the last one of each type
-	listedOn origin                   // where the session last ran CLIENT LIST or CLIENT INFO
+	listed   listing                  // its last CLIENT LIST
 	visiting bool                     // the session has moved to its server only for an identifier
 	usedAt   time.Duration            // when it last sent a request with one
 }
 
-// issuerOf returns the server that issued args[i]. It is known but zero if there are several candidates.
-func (c *cursorState) issuerOf(sh *Shared, t identifierType, args [][]byte, i int) (issuer origin, known bool) {
-	key := keyOf(t, args[i])
-	if t == scanCursor {
-		key = scanKey(args, args[i])
-	}
-	if last := c.received[scanCursor]; key == last.key {
-		return last.issuer, true
-	}
+// listing describes a reply to CLIENT LIST, which shows the server's own IDs and no aliases.
+type listing struct {
+	server string
+	maxID  int64
+}
+
+// resolved is what an identifier in a request stands for.
+type resolved struct {
+	issuer string // empty if it is valid nowhere
+	known  bool   // otherwise the issuer is presumably the cursor server
+	value  []byte // as the issuer knows it
+}
+
+// resolve looks up the identifier args[i].
+func (c *cursorState) resolve(sh *Shared, t identifierType, args [][]byte, i int) resolved {
 	port := sh.lock()
 	defer port.Unlock()
-	if issuer, known = port.issuers.get(key); t != clientID {
-		return issuer, known
+	switch t {
+	case scanCursor:
+		return port.resolveCursor(c.received[scanCursor], args, args[i])
+	case clientID:
+		return c.resolveClientID(port, args, args[i])
 	}
-	if c.listedOn != (origin{}) && (!known || c.listedOn == port.cursorOrigin) {
-		return c.listedOn, true
-	} else if known {
-		return issuer, true
-	}
-	for _, addr := range sh.servers {
-		if candidate, ok := port.issuers.get(keyOf(helloID, args[i], []byte(addr))); ok && known {
-			return origin{}, true
-		} else if ok {
-			issuer, known = candidate, true
+	issued, known := port.issuers.get(keyOf(t, args[i]))
+	return resolved{issued.server, known, args[i]}
+}
+
+// resolveCursor looks up the cursor of a scan. last is the one that its session has received last.
+func (p *portState) resolveCursor(last identifier, args [][]byte, cursor []byte) resolved {
+	n, _ := resp.ParseInt(cursor)
+	for _, t := range []identifierType{cursorAlias, scanCursor} {
+		key := scanKey(t, args, cursor)
+		issued, known := p.issuers.get(key)
+		if key == last.key {
+			issued.server, known = last.issuer, true
+		}
+		if known && t == cursorAlias {
+			return resolved{issued.server, true, strconv.AppendInt(nil, n%cursorAliasStep, 10)}
+		}
+		if known {
+			return resolved{issued.server, true, cursor}
 		}
 	}
-	return issuer, known
+	return resolved{known: n >= cursorAliasStep, value: cursor} // that is another proxy's alias
 }
 
-// record notes the identifier in the reply of server o to a request.
-func (c *cursorState) record(sh *Shared, k kind, args [][]byte, reply []byte, o origin) {
-	port := sh.lock()
-	defer port.Unlock()
-	lastNumber := bytes.TrimSpace(reply[bytes.LastIndexByte(reply, ':')+1:])
-	switch t, at := usedIdentifiers(k, args); {
-	case len(args) < 2:
-	case k == kindScan:
-		c.received[scanCursor] = port.scanned(args, firstString(reply), o, sh.Now)
-	case resp.Is(args[0], "FT.AGGREGATE") && string(lastNumber) != "0":
-		port.issuers.put(keyOf(searchCursor, lastNumber), o, 1)
-	case t == searchCursor && (reply[0] == '+' || string(lastNumber) == "0"):
-		port.issuers.delete(keyOf(t, args[at[0]]))
-	case t == clientID && resp.Is(args[1], "ID"):
-		port.replace(&c.received[clientID], identifier{keyOf(clientID, lastNumber), o})
-	case t == clientID && (resp.Is(args[1], "LIST") || resp.Is(args[1], "INFO")):
-		c.listedOn = o
+func (c *cursorState) resolveClientID(port *portState, args [][]byte, id []byte) resolved {
+	n, _ := resp.ParseInt(id)
+	key, value := keyOf(clientID, id), strconv.AppendInt(nil, n%clientAliasStep, 10)
+	issuer, known := port.clients.issuerOf(key)
+	own := key == c.received[clientID].key || key == c.received[helloID].key
+	// Operators take the IDs for CLIENT KILL from a list. Libraries take those for other commands from CLIENT ID.
+	fromList := !known || (!own && !resp.Is(args[1], "UNBLOCK") && !resp.Is(args[1], "TRACKING"))
+	switch {
+	case fromList && n <= c.listed.maxID:
+		return resolved{c.listed.server, true, value}
+	case !known && n <= port.clients.listed.maxID:
+		return resolved{port.clients.listed.server, true, value}
 	}
+	return resolved{issuer, known || n >= clientAliasStep, value}
 }
 
-// recordHello notes the client ID in a reply to HELLO.
-func (c *cursorState) recordHello(sh *Shared, reply []byte, u *Upstream) {
-	hello, _ := decode(reply)
-	if id, ok := hello.Lookup("id"); ok {
-		port := sh.lock()
-		defer port.Unlock()
-		port.replace(&c.received[helloID], identifier{keyOf(helloID, strconv.AppendInt(nil, id.Int, 10), []byte(u.Addr)), origin{server: u.Server}})
-	}
-}
-
-// release forgets the client IDs of a closed session. Its client knows that they are no longer valid.
-func (c *cursorState) release(sh *Shared) {
-	for _, t := range []identifierType{clientID, helloID} {
-		if c.received[t].key != 0 {
-			sh.lock().replace(&c.received[t], identifier{})
-			sh.port.Unlock()
-		}
-	}
-}
-
-// replace records next, unless it is zero, instead of a session's previous identifier.
-func (p *portState) replace(previous *identifier, next identifier) {
-	if issuer, _ := p.issuers.get(previous.key); issuer == previous.issuer {
-		p.issuers.delete(previous.key)
-	}
-	if *previous = next; next.key != 0 {
-		p.issuers.put(next.key, next.issuer, 1)
-	}
-}
-
-// scanned records that server o replied to a scan with the cursor in next, and forgets the request's own cursor.
-func (p *portState) scanned(args [][]byte, next []byte, o origin, now time.Duration) identifier {
-	if cursorIndex(args) >= len(args) {
-		return identifier{}
-	}
-	if o != p.cursorOrigin {
-		p.switchedAt = now // cursors of another server are still in use
-	}
-	p.issuers.delete(scanKey(args, args[cursorIndex(args)]))
-	key, issuer := scanKey(args, next), o
-	// An identical scan may hold the same value from another server. Both must then restart.
-	if other, taken := p.issuers.get(key); taken && other != o && p.switchedRecently(now) {
-		issuer = origin{}
-	}
-	if string(next) != "0" {
-		p.issuers.put(key, issuer, 1)
-	}
-	return identifier{key, o}
-}
-
-func (p *portState) switchedRecently(now time.Duration) bool {
-	return now-p.switchedAt < foreignCursorTime
-}
-
-// withValidIdentifiers returns a request without the identifiers that another server has issued.
+// withValidIdentifiers returns a request without aliases, and without the identifiers that another server has issued.
 func (s *Session) withValidIdentifiers(k kind, encoded []byte) []byte {
 	args := s.shared.parse(encoded)
 	t, at := usedIdentifiers(k, args)
 	changed := false
 	for _, i := range at {
-		issuer, known := s.cursors.issuerOf(s.shared, t, args, i)
-		foreign := known && !issuer.is(s.origin)
-		if !known && t == scanCursor {
+		r := s.cursors.resolve(s.shared, t, args, i)
+		foreign := r.known && r.issuer != s.link.Server
+		if !r.known && t != searchCursor {
 			foreign = s.shared.lock().switchedRecently(s.now()) || !s.onCursorServer()
 			s.shared.port.Unlock()
 		}
-		if changed = changed || foreign; foreign && t == scanCursor {
-			args[i] = []byte("0")
+		if foreign && t == scanCursor {
+			r.value = []byte("0")
 		} else if foreign {
-			args[i] = []byte(unusedID)
+			r.value = []byte(unusedID)
 		}
+		changed = changed || !bytes.Equal(args[i], r.value)
+		args[i] = r.value
 	}
 	if changed {
 		return resp.AppendCommand(nil, args...)
 	}
 	return encoded
+}
+
+func (p *portState) switchedRecently(now time.Duration) bool {
+	return now-p.switchedAt < foreignCursorTime
 }

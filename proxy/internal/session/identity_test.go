@@ -38,7 +38,7 @@ func TestAnotherProcessAtTheMastersAddress(t *testing.T) {
 				d.moveTo(b)
 			}
 			d.FromClient(encode("SET k b"))
-			d.until(func() bool { return d.Cause() == causeUnconfirmed || d.ToClient.Len() > 0 })
+			d.until(func() bool { return d.Cause() == CauseUnconfirmed || d.ToClient.Len() > 0 })
 			b.want("DBSIZE", "0")
 			d.shared.Master.RunIDs = []string{b.runID()}
 			d.want("GET k", "OK; b")
@@ -64,5 +64,34 @@ func TestAcceptMaster(t *testing.T) {
 		if sh := (Shared{Master: tt.master, port: &portState{accepted: last}}); sh.acceptMaster(tt.p, tt.durable) != tt.want {
 			t.Errorf("%s: want %v", tt.name, tt.want)
 		}
+	}
+}
+
+// A Redis master that has restarted gets no request until the sentinels confirm it, even if the user may not run INFO.
+func TestRestartedRedisMaster(t *testing.T) {
+	for _, rules := range []string{"+@all", "+@all -info"} {
+		a, b := startRedis(t), startRedis(t)
+		for _, n := range []*node{a, b} {
+			n.want("ACL SETUSER ann on >pw ~* "+rules, "OK")
+		}
+		d := drive(t, a, Config{})
+		run := func(done func() bool) {
+			d.until(func() bool {
+				if d.NeedsProcess() {
+					d.Identify(Process{RunID: d.target.runID()})
+				}
+				return done()
+			})
+		}
+		d.shared.Master = Master{RunIDs: []string{a.runID()}}
+		d.FromClient(encode("AUTH ann pw; SET lock a"))
+		run(d.Idle)
+		d.moveTo(b)
+		d.FromClient(encode("SETNX lock b"))
+		run(func() bool { return d.Cause() == CauseUnconfirmed || d.Idle() })
+		b.want("DBSIZE", "0")
+		d.shared.Master.RunIDs = []string{b.runID()}
+		run(d.Idle)
+		d.want("", "OK; OK; 1")
 	}
 }

@@ -47,7 +47,10 @@ func requestMessages(s *Session) {
 func receivePush(s *Session, start, rest []byte) {
 	n, position := &s.link.notes, &s.state.position
 	if start[0] != resume.NoteType {
-		if s.ToClient.Append(rest); n.counter != nil {
+		if len(start) != len(rest) || !isMarkerMessage(rest) {
+			s.ToClient.Append(rest)
+		}
+		if n.counter != nil {
 			*n.counter++
 			n.counter = nil
 		}
@@ -107,6 +110,10 @@ func beginRawOutput(s *Session) {
 
 // forwardRawOutput passes the server's bytes on to the client, except for notes.
 func forwardRawOutput(s *Session, p []byte) {
+	if s.link.guard != nil {
+		s.link.guard.copyOutput(&s.ToClient, p)
+		return
+	}
 	if n := &s.link.notes; n.filter == nil {
 		s.ToClient.Append(p)
 	} else if !n.filter.copy(&s.ToClient, p) {

@@ -5,6 +5,8 @@ import (
 	"cmp"
 	"slices"
 	"time"
+
+	"github.com/vedette-ha/vedette/internal/proxymsg"
 )
 
 // Some errors prove that a request was not executed, and are only the side effect of a failover. The
@@ -51,7 +53,9 @@ func isUnsettledError(reply []byte) bool {
 
 func isMigrationError(reply []byte) bool { return hasCode(reply, "READONLY A migration ") }
 
-func isDiskError(reply []byte) bool { return hasCode(reply, "MISCONF ") }
+func isDiskError(reply []byte) bool {
+	return hasCode(reply, "MISCONF ") && !hasCode(reply, proxymsg.NoRoom)
+}
 
 // refusesTemporarily reports whether a master's error is expected to end with a failover, recent or coming.
 func (s *Session) refusesTemporarily(reply []byte) bool {
@@ -92,6 +96,8 @@ func (s *Session) takeBack(r *request, reply []byte) bool {
 		s.sendAgain()
 		s.detach()
 		s.delayRetry(minRetryDelay)
+	case s.cfg.ReadOnly && hasCode(reply, "BUSY Redis is busy running a script"):
+		s.reject(string(bytes.TrimSpace(reply[1:])))
 	case r.kind == kindEvalSHA:
 		return s.takeBackScript(r, reply)
 	case r.runsCode: // a script can write, and then return any error

@@ -24,7 +24,7 @@ type replyReader struct {
 
 // WantsReplies reports whether the caller should read from the server.
 func (s *Session) WantsReplies() bool {
-	if s.link.routing.waiting {
+	if s.link.routing.waiting || (s.AwaitsMarker() && s.link.partial.Len() >= s.shared.window()) {
 		return false
 	}
 	return s.ToClient.Len() < s.shared.window() || s.phase == Handshaking ||
@@ -38,6 +38,10 @@ func (s *Session) FromServer(p []byte) {
 		return
 	}
 	r := &s.link.replyReader
+	if s.AwaitsMarker() {
+		r.partial.Append(p)
+		return
+	}
 	buffered := r.partial.Len() > 0
 	if buffered {
 		r.partial.Append(p)
@@ -58,6 +62,7 @@ func (s *Session) attached() bool { return s.phase != Detached && s.phase != Clo
 // readReplies handles the complete replies in p and returns the number of bytes consumed.
 func (s *Session) readReplies(r *replyReader, p []byte) (used int) {
 	for used < len(p) && s.attached() {
+		framer, scanned := r.framer, r.scanned
 		n, done, err := r.framer.scan(p[used+r.scanned:])
 		if err != nil {
 			s.reject("the server does not speak RESP; check the TLS settings")
@@ -65,14 +70,19 @@ func (s *Session) readReplies(r *replyReader, p []byte) (used int) {
 		}
 		r.scanned += n
 		reply := p[used:][:r.scanned]
-		if !done {
-			return used + s.streamReply(r, reply)
-		}
 		start := reply
 		if r.prefix != nil {
 			start = r.prefix
 		}
-		push := s.isPush(start)
+		forwards := done || r.prefix != nil || len(reply) > s.shared.maxUnstreamed()
+		push := forwards && s.isPush(start)
+		if forwards && !push && s.holdsReply(start) {
+			r.framer, r.scanned = framer, scanned
+			return used
+		}
+		if !done {
+			return used + s.streamReply(r, reply)
+		}
 		if start[0] == '-' && r.prefix == nil && (clustered{s}).awaitsMap(reply) {
 			r.scanned = 0
 			return used
@@ -97,11 +107,7 @@ func (s *Session) readReplies(r *replyReader, p []byte) (used int) {
 // streamReply forwards the available part of a very large reply, and returns its length.
 func (s *Session) streamReply(r *replyReader, part []byte) int {
 	if r.prefix == nil {
-		limit := resume.MaxReplyBytes
-		if s.shared.LowOnMemory {
-			limit = lowMemoryWindow
-		}
-		if len(part) <= limit || len(s.link.internal) > 0 || (clustered{s}).awaitsTopology() {
+		if len(part) <= s.shared.maxUnstreamed() || len(s.link.internal) > 0 || (clustered{s}).awaitsTopology() {
 			return 0
 		}
 		if s.link.refusals.demoted {
@@ -140,7 +146,7 @@ func (s *Session) isPush(frame []byte) bool {
 // channel.
 func (s *Session) expectsMoreFrames(r *replyReader, reply []byte) bool {
 	if r.frames == 0 {
-		if !s.awaits(kindSubscribe) || isError(reply) {
+		if !s.awaits(kindSubscribe) || isError(reply) || s.awaitsMarkerReply() {
 			return false
 		}
 		r.frames = s.state.confirmations(s.shared.parse(s.bytesOf(&s.pending()[0], 0)))
@@ -151,6 +157,9 @@ func (s *Session) expectsMoreFrames(r *replyReader, reply []byte) bool {
 
 // dispatch handles a complete reply.
 func (s *Session) dispatch(reply []byte) {
+	if s.skipsMarkerReply() {
+		return
+	}
 	if l := &s.link; len(l.internal) > 0 {
 		handle := l.internal[0]
 		l.internal = l.internal[1:]
@@ -184,11 +193,21 @@ func (s *Session) dispatch(reply []byte) {
 // part that the client has not received. Both are the whole reply, unless it was streamed.
 func (s *Session) answer(start, rest []byte) {
 	r := &s.pending()[0]
-	if r.kind != kindPlain || s.cfg.ReadOnly {
+	if r.kind != kindPlain || s.cfg.ReadOnly || r.refused {
 		rest = s.translate(r, start, rest)
 	}
-	if s.shared.Shard != nil && bytes.Equal(start, rest) { // neither streamed nor translated
+	issues := r.kind == kindExec || r.issuesIdentifier()
+	whole := (issues || s.shared.Shard != nil) && bytes.Equal(start, rest) // neither streamed nor translated
+	if issues && whole {
+		rest = s.issueIdentifiers(r, rest, true)
+	} else if issues {
+		s.issueIdentifiers(r, start, false)
+	}
+	if s.shared.Shard != nil && whole {
 		rest = clustered{s}.present(r, rest)
+	}
+	if (r.listsChannels && bytes.Equal(start, rest)) || (r.kind == kindExec && whole) {
+		rest = s.hideChannels(r, rest)
 	}
 	s.track(r, s.bytesOf(r, 0), start)
 	if s.deliver(rest); !isError(start) || len(s.pending()) == 0 {

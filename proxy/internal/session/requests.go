@@ -42,8 +42,10 @@ type request struct {
 	interrupted   bool // a planned failover may unblock it; see Session.Interrupt
 	blockedBefore bool // a blocking command that a server has had
 	moved         bool // the session has tried to move to the server that it needs
+	refused       bool // it was replaced by an invalid request; see prepareMarked
 	form          scriptForm
 	stranded      bool          // it was in flight when the last upstream connection failed
+	culprit       bool          // a server has named it as the cause of its failure
 	failures      uint8         // servers that hung or crashed with it in flight
 	gap, size     int32         // bytes to skip before the request (such as empty lines), and its length
 	startedAt     time.Duration // when a blocking command became the oldest request
@@ -179,7 +181,11 @@ func (s *Session) FromClient(p []byte) {
 	switch s.phase {
 	case Closed:
 	case Passthrough:
-		s.ToServer.Append(p)
+		if s.link.guard != nil {
+			s.guardInput(p)
+		} else {
+			s.ToServer.Append(p)
+		}
 	default:
 		if s.first == 0 && s.in.Len() == 0 {
 			s.input.tls = bytes.HasPrefix(p, []byte("\x16\x03"))
@@ -208,7 +214,7 @@ func (s *Session) willExceedRetention() bool {
 // CanPassThrough reports whether the session would stay open after [Session.Shed].
 func (s *Session) CanPassThrough() bool {
 	return s.phase == Active && len(s.link.internal) == 0 && len(s.link.refusals.replies) == 0 && !s.cfg.ReadOnly && !s.stall.outage &&
-		s.shared.Shard == nil // raw replies would name the real nodes
+		!s.marks() && len(s.link.markers.sent) == 0 && s.shared.Shard == nil // raw replies would name the real nodes
 }
 
 // Shed frees the requests kept for resending. If possible, the session continues by forwarding raw
@@ -257,6 +263,7 @@ func (s *Session) forward() {
 	}
 	for s.sent < len(s.pending()) && s.admit(&s.pending()[s.sent]) && s.send(&s.pending()[s.sent]) {
 	}
+	s.publishDueMarker()
 	if s.sent == len(s.pending()) && s.in.Len() > s.parsed && !s.backlog {
 		s.streamIncomplete()
 	}
@@ -279,11 +286,14 @@ func (s *Session) exclusive(r *request) bool {
 // admit reports whether r may be sent now. It starts the handshake if that is what r waits for.
 func (s *Session) admit(r *request) bool {
 	switch {
-	case s.phase != Active && s.phase != Connected, len(s.link.refusals.replies) > 0, s.link.canceled:
+	case s.phase != Active && s.phase != Connected, len(s.link.refusals.replies) > 0, s.link.canceled, s.link.markers.endsAt != 0:
 		return false
 	case s.streamed > 0:
 		return true
 	case s.paused, s.phase == Active && s.stalled(), len(s.link.internal) > 0, s.sent > 0 && (s.exclusive(r) || s.exclusive(&s.pending()[s.sent-1])):
+		return false
+	case r.culprit:
+		s.refuseCulprit(r)
 		return false
 	case r.failures > 0 && s.defersSuspect():
 		return false
@@ -297,12 +307,16 @@ func (s *Session) admit(r *request) bool {
 // send forwards the next request and reports whether to continue.
 func (s *Session) send(r *request) bool {
 	encoded := s.bytesOf(r, s.sentBytes)
-	if r.kind != kindPlain || s.cfg.ReadOnly {
+	if r.refused = false; s.marks() && !s.prepareMarked(r) {
+		return false
+	}
+	if r.kind != kindPlain || s.cfg.ReadOnly || r.refused {
 		if encoded = s.prepare(r, encoded); encoded == nil {
 			return false
 		}
 	}
 	s.write(encoded)
+	s.noteSent(r)
 	s.sent, s.sentBytes, s.streamed = s.sent+1, s.sentBytes+int(r.gap+r.size), 0
 	s.exposed, s.link.needsAuth = max(s.exposed, s.sent), false
 	return true
@@ -316,6 +330,9 @@ func (s *Session) streamIncomplete() {
 		threshold = minUnverifiedStreamedBytes
 	}
 	if partial[0] != '*' || s.streamed == 0 && max(len(partial), s.parser.Need()) < threshold || !s.admit(&request{}) {
+		return
+	}
+	if s.marks() && s.probesAccess() { // it may be a write
 		return
 	}
 	s.write(partial)

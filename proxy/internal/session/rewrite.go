@@ -17,8 +17,11 @@ func (s *Session) prepare(r *request, encoded []byte) []byte {
 		s.fail("ERR "+s.parseErr.Error(), ServerClosed)
 	case s.cfg.ReadOnly && (untracked || r.writes && s.streamed > 0):
 		s.Close(ServerClosed) // a read-only session may be connected to the master, which would execute writes
-	case s.cfg.ReadOnly && r.writes:
+	case s.cfg.ReadOnly && r.writes, r.refused:
 		return resp.AppendCommandString(nil, invalidCommand) // so that an open MULTI fails too
+	case untracked && len(s.link.markers.sent) > 0, untracked && s.marks() && s.sent > 0: // their replies come first
+	case untracked && s.marks():
+		s.passThroughGuarded(r, encoded)
 	case untracked:
 		s.passThrough()
 	// A failover may have lost a write, which WAIT must not confirm. Delay WAIT until the replies in
@@ -32,6 +35,7 @@ func (s *Session) prepare(r *request, encoded []byte) []byte {
 		}
 		return encoded
 	case r.usesCursor && s.visit(r):
+	case r.hasIdentifiers() && (s.awaitsRunID() || s.renewsLink(r)):
 	case r.kind == kindExec:
 		return s.prepareExec(r, encoded)
 	case r.kind == kindBlocking && !inMulti:
@@ -60,6 +64,8 @@ func (s *Session) prepareExec(r *request, encoded []byte) []byte {
 // translate returns the reply that the client expects to a request that prepare has rewritten.
 func (s *Session) translate(r *request, start, rest []byte) []byte {
 	switch {
+	case r.refused:
+		return s.refusalReply()
 	case s.cfg.ReadOnly && r.unknown:
 		return []byte("-ERR unknown command or subcommand. The proxy's read port allows only built-in read commands\r\n")
 	case s.cfg.ReadOnly && r.writes:

@@ -47,6 +47,7 @@ type Saved struct {
 
 	Identifiers [3]SavedIdentifier // the last cursor, and the IDs from CLIENT ID and HELLO
 	ListedOn    SavedOrigin
+	ListedMaxID int64
 }
 
 // SavedRequest is what a session has learned about a request.
@@ -64,13 +65,18 @@ type SavedOrigin struct{ Server, RunID string }
 type SavedIdentifier struct {
 	Key    uint64
 	Issuer SavedOrigin
+	Extra  int // see [issuance]
 }
 
 // SavedPort is what the sessions of a port have in common.
 type SavedPort struct {
 	Scripts      []string
 	Identifiers  []SavedIdentifier
+	ClientIDs    []SavedIdentifier
+	ListedOn     SavedOrigin
+	ListedMaxID  int64
 	Restarts     map[string]int
+	RunIDs       map[string]string
 	CursorOrigin SavedOrigin
 	SwitchedAt   time.Duration
 }
@@ -107,16 +113,20 @@ func Save(s *Session) *Saved {
 		Resumed: s.resumed, Generation: s.generation, TableID: s.tableID, LastAddr: s.lastAddr, Origin: s.origin.save(),
 		Input: s.in.Bytes(), Output: s.ToClient.Bytes(), First: s.first, Exposed: s.exposed,
 		InputAt: s.input.lastAt, StalledSince: s.stall.since, Outage: s.stall.outage, Unread: s.stall.unread, HalfClosed: s.input.closed && !s.input.late,
-		WritesEnd: w.end, WritesDurable: w.durable, WritesWaited: w.waited, WritesInDoubt: w.inDoubt, ListedOn: s.cursors.listedOn.save()}
+		WritesEnd: w.end, WritesDurable: w.durable, WritesWaited: w.waited, WritesInDoubt: w.inDoubt,
+		ListedOn: SavedOrigin{Server: s.cursors.listed.server}, ListedMaxID: s.cursors.listed.maxID}
 	for _, r := range s.pending()[:min(s.exposed+1, len(s.pending()))] {
 		saved := SavedRequest{NeverResend: r.policy == replayNever, BlockedBefore: r.blockedBefore, Stranded: r.stranded, Failures: r.failures, StartedAt: r.startedAt}
+		if r.culprit {
+			saved.Failures = maxFailures
+		}
 		if r.resolved != nil {
 			saved.Resolved = *r.resolved
 		}
 		v.Requests = append(v.Requests, saved)
 	}
 	for i, id := range s.cursors.received {
-		v.Identifiers[i] = SavedIdentifier{uint64(id.key), id.issuer.save()}
+		v.Identifiers[i] = SavedIdentifier{Key: uint64(id.key), Issuer: SavedOrigin{Server: id.issuer}}
 	}
 	v.saveState(&s.state)
 	return v
@@ -145,14 +155,26 @@ func (v *Saved) Restore(shared *Shared, cfg Config) (*Session, error) {
 	s.resumed, s.generation, s.tableID, s.lastAddr, s.origin = v.Resumed, v.Generation, v.TableID, v.LastAddr, v.Origin.restore()
 	s.input, s.stall = input{lastAt: v.InputAt, closed: v.HalfClosed}, stall{since: v.StalledSince, outage: v.Outage, unread: v.Unread}
 	s.writes = writeHistory{end: v.WritesEnd, durable: v.WritesDurable, waited: v.WritesWaited, inDoubt: v.WritesInDoubt}
-	s.ToClient.buf, s.cursors.listedOn = v.Output, v.ListedOn.restore()
-	for i, id := range v.Identifiers {
-		s.cursors.received[i] = identifier{identifierKey(id.Key), id.Issuer.restore()}
-	}
+	s.ToClient.buf = v.Output
 	if !v.restoreRequests(s) || !v.restoreState(&s.state, shared) {
 		return nil, errDamaged
 	}
+	v.restoreIdentifiers(&s.cursors, shared)
 	return s, nil
+}
+
+func (v *Saved) restoreIdentifiers(c *cursorState, shared *Shared) {
+	port := shared.lock()
+	defer port.Unlock()
+	c.listed = listing{v.ListedOn.Server, v.ListedMaxID}
+	for i, saved := range v.Identifiers {
+		id := identifier{identifierKey(saved.Key), saved.Issuer.Server}
+		if identifierType(i) == scanCursor {
+			c.received[i] = id
+		} else {
+			port.clients.replace(&c.received[i], id)
+		}
+	}
 }
 
 func (v *Saved) restoreRequests(s *Session) bool {
@@ -209,12 +231,17 @@ func (v *Saved) restoreState(c *connState, shared *Shared) bool {
 func (sh *Shared) SavePort() SavedPort {
 	port := sh.lock()
 	defer port.Unlock()
-	v := SavedPort{Restarts: maps.Clone(port.restarts), CursorOrigin: port.cursorOrigin.save(), SwitchedAt: port.switchedAt}
+	v := SavedPort{Restarts: maps.Clone(port.processes.restarts), RunIDs: maps.Clone(port.processes.runIDs),
+		CursorOrigin: SavedOrigin{Server: port.cursorServer}, SwitchedAt: port.switchedAt,
+		ListedOn: SavedOrigin{Server: port.clients.listed.server}, ListedMaxID: port.clients.listed.maxID}
 	for _, sc := range port.scripts.all() {
 		v.Scripts = append(v.Scripts, sc.body)
 	}
-	for key, issuer := range port.issuers.all() {
-		v.Identifiers = append(v.Identifiers, SavedIdentifier{uint64(key), issuer.save()})
+	for key, issued := range port.issuers.all() {
+		v.Identifiers = append(v.Identifiers, SavedIdentifier{uint64(key), SavedOrigin{Server: issued.server}, issued.extra})
+	}
+	for key, server := range port.clients.past.all() {
+		v.ClientIDs = append(v.ClientIDs, SavedIdentifier{Key: uint64(key), Issuer: SavedOrigin{Server: server}})
 	}
 	return v
 }
@@ -223,11 +250,17 @@ func (sh *Shared) SavePort() SavedPort {
 func (sh *Shared) RestorePort(v SavedPort) {
 	port := sh.lock()
 	defer port.Unlock()
-	port.restarts, port.cursorOrigin, port.switchedAt = v.Restarts, v.CursorOrigin.restore(), v.SwitchedAt
+	maps.Copy(port.processes.restarts, v.Restarts)
+	maps.Copy(port.processes.runIDs, v.RunIDs)
+	port.cursorServer, port.switchedAt = v.CursorOrigin.Server, v.SwitchedAt
+	port.clients.listed = listing{v.ListedOn.Server, v.ListedMaxID}
+	for _, id := range v.ClientIDs {
+		port.clients.past.put(identifierKey(id.Key), id.Issuer.Server, 1)
+	}
 	for _, body := range v.Scripts {
 		port.putScript(sha1.Sum([]byte(body)), &script{body: body})
 	}
 	for _, id := range v.Identifiers {
-		port.issuers.put(identifierKey(id.Key), id.Issuer.restore(), 1)
+		port.issuers.put(identifierKey(id.Key), issuance{id.Issuer.Server, id.Extra}, 1)
 	}
 }

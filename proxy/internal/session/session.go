@@ -8,6 +8,8 @@
 // Invariant: a request is sent again only if repeating it is harmless, or if a server has proven that
 // it was not executed. Otherwise the session closes; see [Reason].
 //
+// Invariant: in no-loss mode over Redis, a reply to a write waits for a marker; see markers.go.
+//
 // Invariant: a request is sent only for a client that is still waiting for it; see stall.go.
 //
 // Reading order: session.go, classify.go, requests.go, replies.go, state.go, handshake.go, stall.go and
@@ -47,15 +49,16 @@ const (
 	MessageGap     Reason = "message_gap"     // the messages that a subscriber may have missed cannot be replayed
 	HoldTimeout    Reason = "hold_timeout"    // no server became available in time
 	SuspectScript  Reason = "suspect_script"  // the client's script may have hung the master
-	SuspectRequest Reason = "suspect_request" // another request may have made two masters hang or crash
+	SuspectRequest Reason = "suspect_request" // another request has blocked a server, or may have made two masters fail
 	Abandoned      Reason = "abandoned"       // the client gave up on a request that was waiting for a server
 	BufferLimit    Reason = "buffer_limit"
+	ClientLimit    Reason = "client_limit" // it made room for a client of a host with far fewer connections
 	Shutdown       Reason = "shutdown"
 )
 
 // Reasons returns all reasons.
 func Reasons() []Reason {
-	return []Reason{ClientClosed, ServerClosed, UnknownOutcome, StateLost, MessageGap, HoldTimeout, SuspectScript, SuspectRequest, Abandoned, BufferLimit, Shutdown}
+	return []Reason{ClientClosed, ServerClosed, UnknownOutcome, StateLost, MessageGap, HoldTimeout, SuspectScript, SuspectRequest, Abandoned, BufferLimit, ClientLimit, Shutdown}
 }
 
 // Config describes a client connection.
@@ -67,6 +70,7 @@ type Config struct {
 	CloseSubscribers bool
 	CertificateNames string // from the client's verified certificate, if any
 	Host             string // at which the client reaches the ports of a cluster
+	Owner            any    // returned by [Session.Owner]
 }
 
 // Upstream describes a connection to a data server.
@@ -129,6 +133,7 @@ type link struct {
 	role         string // from HELLO; empty before the handshake
 	clientID     int64  // CLIENT ID on the server
 	number       uint64 // see [scriptHost]
+	askedRunID   bool   // see process.go
 	vedette      bool   // the server is Vedette, and new enough to have PROXY.ATTACH
 	resumable    bool   // the server stores this session's replies for resumption
 	numbering    bool   // the server knows the next request's sequence number
@@ -137,8 +142,11 @@ type link struct {
 	refusals     refusals
 	notes        notes
 	routing      routing
-	canceled     bool // see Cancel
-	quit         bool // the session has ended, and has asked the server to close the connection
+	markers      linkMarkers
+	guard        *guard // set if the session was passed through in no-loss mode over Redis
+	identity
+	canceled bool // see Cancel
+	quit     bool // the session has ended, and has asked the server to close the connection
 	// The handshake got NOAUTH, so the client's next request is forwarded without repeating the
 	// handshake.
 	needsAuth bool
@@ -149,6 +157,9 @@ func New(shared *Shared, cfg Config) *Session { return &Session{shared: shared, 
 
 // ClientAddr returns the address of the client.
 func (s *Session) ClientAddr() string { return s.cfg.ClientAddr }
+
+// Owner returns [Config.Owner].
+func (s *Session) Owner() any { return s.cfg.Owner }
 
 // CertificateNames returns the names by which a new upstream connection should be logged in.
 func (s *Session) CertificateNames() string {
@@ -267,7 +278,9 @@ func (s *Session) TunnelFailed() {
 // first. A subscriber has then missed no message, and stays connected even if [Config.CloseSubscribers]
 // is set.
 func (s *Session) Leave(drained bool) {
-	if !drained {
+	if drained {
+		s.blameByName()
+	} else {
 		s.strand(true)
 	}
 	s.leave(drained)
@@ -292,18 +305,25 @@ func (s *Session) leave(drained bool) {
 
 // canReconnect reports whether the connection's state can be restored on another connection.
 func (s *Session) canReconnect(drained bool) bool {
-	return s.phase != Passthrough && !s.state.pinned && !s.shared.isRedirectTarget(s.origin, s.link.clientID) &&
+	return s.phase != Passthrough && !s.state.pinned && !s.shared.isRedirectTarget(s.link.Server, s.link.clientID) &&
 		!(s.cfg.CloseSubscribers && mayMissMessages(s, drained))
 }
 
 // detach ends the upstream connection. The session's owner then reconnects.
 func (s *Session) detach() {
+	s.forgetMarkers()
 	s.phase, s.resumed, s.link, s.ToServer = Detached, true, link{}, Buffer{}
 	s.rewind()
 }
 
 // Expire closes a session that has found no server in time.
-func (s *Session) Expire(cause string) { s.giveUp(cause, HoldTimeout) }
+func (s *Session) Expire(cause string) {
+	if s.AwaitsMarker() && s.inDoubt(replayWithProof) {
+		s.Close(UnknownOutcome)
+	} else {
+		s.giveUp(cause, HoldTimeout)
+	}
+}
 
 // giveUp closes a stalled session. If its next request has not been executed, the client first gets an
 // error with the given cause.
@@ -326,6 +346,7 @@ func (s *Session) Close(reason Reason) {
 		return
 	}
 	s.cursors.release(s.shared)
+	s.forgetMarkers()
 	s.endResumption()
 	if (s.phase == Active || s.phase == Connected) && s.streamed == 0 && len(s.link.internal) == 0 {
 		if s.link.quit = s.sent == 0 || s.pending()[0].kind == kindQuit; s.sent == 0 {
@@ -354,7 +375,7 @@ func (s *Session) mark(m resume.Marker, n uint64) {
 // Memory returns the size of the session's buffers in bytes.
 func (s *Session) Memory() int {
 	return s.in.Cap() + s.parser.Held() + cap(s.queue)*requestBytes + s.state.bytes() +
-		s.link.partial.Cap() + s.link.refusals.bytes + s.ToClient.Cap() + s.ToServer.Cap()
+		s.link.partial.Cap() + s.link.refusals.bytes + s.link.guard.memory() + s.ToClient.Cap() + s.ToServer.Cap()
 }
 
 // Trim releases the empty buffers of an idle session.

@@ -3,11 +3,11 @@ package session
 import (
 	"crypto/sha1"
 	"maps"
-	"strconv"
 	"sync"
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/internal/resume"
 )
 
 const (
@@ -26,9 +26,12 @@ type Shared struct {
 	// ReplacedWithin is the time within which the sentinels would replace the master if its disk failed, or
 	// 0 if they would not.
 	ReplacedWithin time.Duration
-	MasterFailing  bool // a sentinel has had no valid reply from the master for a while
+	DownAfter      time.Duration // how long the sentinels let a request block a server; 0 if unknown
+	MasterFailing  bool          // a sentinel has had no valid reply from the master for a while
 	Master         Master
 	Shard          *Shard // nil unless the port belongs to a cluster
+	Markers        MarkerMode
+	Members        []Member // those that can deliver markers now
 
 	// Requests counts the requests that got a reply. Recovered counts those whose reply came from the
 	// server's stored replies after a reconnect.
@@ -37,11 +40,13 @@ type Shared struct {
 	classes classTable
 	limits  resp.Limits
 	parser  resp.Parser
+	tokens  tokenTable
 
 	port *portState
 
 	probedAt      cache[string, time.Duration] // when each server was found to lack PROXY.ATTACH
 	servers       []string                     // see SetServers
+	running       map[string]naming            // by server address; see NoteRunning
 	settlingUntil time.Duration                // see settleTime
 }
 
@@ -50,37 +55,37 @@ type Shared struct {
 type portState struct {
 	sync.Mutex // guards the fields below, and the scripts in the cache
 	scripts    cache[[sha1.Size]byte, *script]
-	pool       *ScriptPool // nil unless the port belongs to a cluster
-	issuers    cache[identifierKey, origin]
+	pool       *ScriptPool                    // nil unless the port belongs to a cluster
+	issuers    cache[identifierKey, issuance] // of cursors
+	clients    clientTable
 	redirects  cache[clientKey, struct{}]
 	fetched    cache[string, struct{}] // scripts for which SCRIPT SHOW has been sent
 
 	connections uint64 // the last [scriptHost.connection]
 
-	restarts map[string]int // by address; see NoteRestart
-	accepted process        // the last one that acceptMaster accepted
+	processes processTable
+	accepted  process // the last one that acceptMaster accepted
 
-	cursorOrigin origin
+	cursorServer string        // an [Upstream.Server]
 	switchedAt   time.Duration // when the cursor server last changed or restarted
 }
 
-// origin identifies the server process on which cursors, scripts and client IDs are valid.
+// origin identifies a server process.
 type origin struct{ server, runID string }
 
-// is reports whether o, whose run ID may be unknown, is the process p.
-func (o origin) is(p origin) bool {
-	return o.server == p.server && (o.runID == "" || o.runID == p.runID)
-}
-
 type clientKey struct {
-	origin
-	id int64
+	server string // an [Upstream.Server]
+	id     int64
 }
 
 // NewShared returns the shared state for a new port.
 func NewShared() *Shared {
 	port := &portState{switchedAt: -foreignCursorTime}
 	port.scripts.limit, port.issuers.limit, port.redirects.limit, port.fetched.limit = maxScriptBytes, maxCursors, maxCursors, maxCursors
+	port.clients.held = map[identifierKey]issuance{}
+	port.clients.past.limit = maxCursors
+	port.processes = processTable{restarts: map[string]int{}, runIDs: map[string]string{}}
+	port.processes.infoDenied.limit = maxServers
 	return newShared(port, newClassTable())
 }
 
@@ -88,7 +93,7 @@ func NewShared() *Shared {
 func (sh *Shared) Sibling() *Shared { return newShared(sh.port, sh.classes) }
 
 func newShared(port *portState, classes classTable) *Shared {
-	sh := &Shared{classes: classes, limits: resp.DefaultLimits(), port: port}
+	sh := &Shared{classes: classes, limits: resp.DefaultLimits(), port: port, tokens: newTokenTable()}
 	sh.probedAt.limit = maxServers
 	return sh
 }
@@ -102,23 +107,6 @@ func (sh *Shared) lock() *portState {
 // NoteNewMaster records that the master has just been replaced or restarted.
 func (sh *Shared) NoteNewMaster() { sh.settlingUntil = sh.Now + settleTime }
 
-// NoteRestart records that the process at addr has ended. Any goroutine may call it.
-func (sh *Shared) NoteRestart(addr string) {
-	port := sh.lock()
-	defer port.Unlock()
-	if port.restarts == nil {
-		port.restarts = map[string]int{}
-	}
-	port.restarts[addr]++
-}
-
-// ProcessAt returns the [Upstream.Server] for addr.
-func (sh *Shared) ProcessAt(addr string) string {
-	port := sh.lock()
-	defer port.Unlock()
-	return addr + "#" + strconv.Itoa(port.restarts[addr])
-}
-
 // window returns the number of bytes in one direction above which a session applies backpressure.
 func (sh *Shared) window() int {
 	if sh.LowOnMemory {
@@ -127,10 +115,18 @@ func (sh *Shared) window() int {
 	return window
 }
 
+// maxUnstreamed returns the size above which an incomplete reply is forwarded as it arrives.
+func (sh *Shared) maxUnstreamed() int {
+	if sh.LowOnMemory {
+		return lowMemoryWindow
+	}
+	return resume.MaxReplyBytes
+}
+
 // maxRetained returns how many bytes a session may keep for resending. One that cannot be passed through needs
 // room for the largest value.
 func (sh *Shared) maxRetained() int {
-	if sh.Shard != nil {
+	if sh.Shard != nil || sh.Markers.On {
 		return 512<<20 + maxRetainedBytes
 	}
 	return maxRetainedBytes
@@ -142,24 +138,28 @@ func (sh *Shared) parse(encoded []byte) [][]byte {
 	return args
 }
 
-func (sh *Shared) noteLacksSessions(server string) { sh.probedAt.put(server, sh.Now, 1) }
+func (sh *Shared) noteLacksSessions(server string) {
+	sh.probedAt.put(server, sh.Now, 1)
+	sh.lock().processes.sawPlain = true
+	sh.port.Unlock()
+}
 
 func (sh *Shared) lacksSessions(server string) bool {
 	at, ok := sh.probedAt.get(server)
 	return ok && sh.Now-at < probeInterval
 }
 
-func (sh *Shared) isRedirectTarget(o origin, id int64) bool {
+func (sh *Shared) isRedirectTarget(server string, id int64) bool {
 	port := sh.lock()
 	defer port.Unlock()
-	_, ok := port.redirects.get(clientKey{o, id})
+	_, ok := port.redirects.get(clientKey{server, id})
 	return ok
 }
 
-func (sh *Shared) noteRedirectTarget(o origin, id int64) {
+func (sh *Shared) noteRedirectTarget(server string, id int64) {
 	port := sh.lock()
 	defer port.Unlock()
-	port.redirects.put(clientKey{o, id}, struct{}{}, 1)
+	port.redirects.put(clientKey{server, id}, struct{}{}, 1)
 }
 
 // cache is a bounded map that approximates LRU eviction with two generations.

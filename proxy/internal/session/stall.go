@@ -57,8 +57,11 @@ func (s *Session) held() bool {
 }
 
 // HeldFor returns how long the oldest request has been waiting for a server, over all attempts, or 0 if it
-// is not waiting now.
+// is not waiting now. For a reply that waits for a marker, it returns the time since that arrived.
 func (s *Session) HeldFor() time.Duration {
+	if s.AwaitsMarker() {
+		return s.now() - s.link.markers.heldAt
+	}
 	if s.stall.since == 0 || s.sent > 0 || !s.stalled() || s.phase == Closed {
 		return 0
 	}
@@ -105,6 +108,8 @@ func (s *Session) WakeAt() time.Duration {
 		return 0
 	case s.link.routing.waiting:
 		return s.now() + 1
+	case s.AwaitsMarker():
+		return s.markerWakeAt()
 	case s.stall.notBefore != 0:
 		return s.stall.notBefore
 	case s.stall.readAhead.active():
@@ -122,6 +127,7 @@ func (s *Session) Wake() {
 	if s.link.routing.waiting && s.phase == Active {
 		s.FromServer(nil)
 	}
+	s.checkOverdue()
 	s.forward()
 }
 

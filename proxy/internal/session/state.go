@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/vedette-ha/vedette/internal/frontend"
+	"github.com/vedette-ha/vedette/internal/info"
 	"github.com/vedette-ha/vedette/internal/ordered"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/internal/resume"
@@ -20,15 +21,16 @@ type connState struct {
 	tracking    [][]byte                    // the CLIENT TRACKING ON requests in effect
 	caching     []byte                      // a CLIENT CACHING that applies to the next request
 	// subs holds channels, patterns and shard channels, in the order of subscribeCommands.
-	subs       [len(subscribeCommands)]ordered.Map[string, struct{}]
-	subBytes   int             // estimated size of subs
-	position   resume.Position // of a subscriber; see messages.go
-	multi      *transaction
-	watching   bool
-	watchLost  bool // the WATCH was on an earlier connection, so the next EXEC must abort
-	denied     scriptDenials
-	savedBytes int  // size of credentials, settings and tracking
-	pinned     bool // some state cannot be restored on another connection
+	subs         [len(subscribeCommands)]ordered.Map[string, struct{}]
+	subBytes     int             // estimated size of subs
+	position     resume.Position // of a subscriber; see messages.go
+	multi        *transaction
+	watching     bool
+	watchLost    bool // the WATCH was on an earlier connection, so the next EXEC must abort
+	denied       scriptDenials
+	markerAccess markerAccess
+	savedBytes   int  // size of credentials, settings and tracking
+	pinned       bool // some state cannot be restored on another connection
 }
 
 var subscribeCommands = [...]string{"SUBSCRIBE", "PSUBSCRIBE", "SSUBSCRIBE"}
@@ -48,6 +50,22 @@ func (c *connState) bytes() int {
 		return c.savedBytes + c.subBytes
 	}
 	return c.savedBytes + c.subBytes + len(c.multi.encoded) + len(c.multi.queued)*requestBytes
+}
+
+// Login returns the user as which the client has authenticated, and the name that it has set. Either may be empty.
+func (s *Session) Login() (user, name string) {
+	switch credentials := s.state.credentials; len(credentials) {
+	case 1:
+		user = "default"
+	case 2:
+		user = credentials[0]
+	}
+	if encoded := s.state.settings.Get("CLIENT SETNAME"); encoded != nil {
+		args := s.shared.parse(encoded)
+		last := args[len(args)-1]
+		name = string(last[:min(len(last), info.MaxSignalField)])
+	}
+	return user, name
 }
 
 func (c *connState) countSaved() {
@@ -136,9 +154,7 @@ func (s *Session) apply(r *request, encoded, reply []byte) {
 	case kindAuth:
 		c.setCredentials(args[1:])
 	case kindHello:
-		if c.hello(args); s.cfg.ReadOnly {
-			s.cursors.recordHello(s.shared, reply, &s.link.Upstream)
-		}
+		c.hello(args)
 	case kindSetting:
 		c.set(args)
 	case kindTracking:
@@ -159,8 +175,6 @@ func (s *Session) apply(r *request, encoded, reply []byte) {
 		s.Close(ClientClosed)
 	case kindWait:
 		s.writes.waited = true
-	case kindScan, kindIdentifier:
-		s.cursors.record(s.shared, r.kind, args, reply, s.origin)
 	case kindEval, kindEvalSHA, kindScriptLoad, kindScriptFlush:
 		s.shared.trackScript(r.kind, args, s.scriptHost())
 		if r.kind == kindEvalSHA && len(args) > 1 && !s.shared.hasScript(args[1]) {
@@ -173,7 +187,7 @@ func (s *Session) apply(r *request, encoded, reply []byte) {
 }
 
 func (c *connState) setCredentials(args [][]byte) {
-	c.credentials, c.denied = nil, scriptDenials{}
+	c.credentials, c.denied, c.markerAccess = nil, scriptDenials{}, markerAccess{}
 	for _, arg := range args {
 		c.credentials = append(c.credentials, string(arg))
 	}
@@ -240,7 +254,7 @@ func (s *Session) setTracking(args [][]byte, encoded []byte) {
 	for i, arg := range args[:len(args)-1] {
 		if id, ok := resp.ParseInt(args[i+1]); ok && resp.Is(arg, "REDIRECT") {
 			c.pinned = true
-			s.shared.noteRedirectTarget(s.origin, id)
+			s.shared.noteRedirectTarget(s.link.Server, id%clientAliasStep)
 		}
 	}
 	switch {

@@ -2,8 +2,9 @@ package session
 
 import "time"
 
-// A request that makes its server hang or crash would do the same to each successor. The session cannot
-// tell it from the others that were in flight, so it sends none of them a third time.
+// A request that makes its server hang or crash would do the same to each successor. Unless the server
+// names it (culprit.go), the session cannot tell it from the others that were in flight, so it sends none of them a
+// third time.
 
 const (
 	// maxFailures is how many servers may fail with a request in flight before it is no longer sent.
@@ -27,7 +28,7 @@ const errSuspect = "ERR The proxy does not repeat this request, because it may h
 // strand marks the requests in flight on a connection that has failed. hung means that the server had not
 // closed it. Commands that only wait, and those behind them, put no load on a server.
 func (s *Session) strand(hung bool) {
-	if s.shared.Draining || s.sent == 0 {
+	if s.sent == 0 || s.blameByName() || s.shared.Draining {
 		return
 	}
 	if hung && s.lostServer != lostAsPlanned {
@@ -57,6 +58,9 @@ func (s *Session) NotePlannedFailover() { s.lostServer = lostAsPlanned }
 // ServerBusy tells the session that its server is being replaced because it is stuck in a script. That
 // proof makes a second attempt unnecessary.
 func (s *Session) ServerBusy() {
+	if s.runningRequest() != nil {
+		return // the server names the script
+	}
 	for i, r := range s.pending()[:s.sent] {
 		if r.runsCode || r.kind == kindExec {
 			s.pending()[i].failures = maxFailures
@@ -77,13 +81,18 @@ func (s *Session) checkSuspects(replaced bool) {
 		}
 		switch r.stranded = false; {
 		case r.failures < maxFailures:
-		case r.runsCode || r.kind == kindExec:
-			reason = SuspectScript
-		case reason == "":
-			reason = SuspectRequest
+		case reason != SuspectScript:
+			reason = r.suspectReason()
 		}
 	}
 	if s.lostServer = lostByClose; reason != "" {
 		s.fail(errSuspect, reason)
 	}
+}
+
+func (r *request) suspectReason() Reason {
+	if r.runsCode || r.kind == kindExec {
+		return SuspectScript
+	}
+	return SuspectRequest
 }

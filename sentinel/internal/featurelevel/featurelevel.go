@@ -33,8 +33,10 @@ const (
 	// Consistency adds no-loss-prefer consistency, which changes how entries about the in-sync set apply.
 	Consistency = 12
 	// Sites adds distant-zones, the command that records the active site, and migrations into shards.
-	Sites   = 13
-	Current = Sites
+	Sites = 13
+	// Containment adds confirm-cold-start, no-loss mode over Redis servers, and their commands.
+	Containment = 14
+	Current     = Containment
 )
 
 // Required returns the level that a sentinel must support to join a cluster with the state a.
@@ -68,10 +70,12 @@ func Required(a *failover.Agreed) int {
 func ToReplay(a *failover.Agreed) (level int) {
 	for i := range a.Masters {
 		switch s := &a.Masters[i].Settings; {
+		case s.ConfirmColdStart != "", a.Masters[i].Voting != nil:
+			return Containment
 		case s.DistantZones != "", a.Masters[i].Shard != nil && a.Masters[i].Migration != nil:
-			return Sites
+			level = Sites
 		case s.PreferConsistency:
-			level = Consistency
+			level = max(level, Consistency)
 		}
 	}
 	return level
@@ -84,6 +88,17 @@ func namesSites(b failover.Body) bool {
 		return b.Settings.DistantZones != ""
 	case failover.Set:
 		return slices.ContainsFunc(b.Edits, func(e failover.Edit) bool { return strings.EqualFold(e.Option, "distant-zones") })
+	}
+	return false
+}
+
+// namesColdStart reports whether b has a value for confirm-cold-start.
+func namesColdStart(b failover.Body) bool {
+	switch b := b.(type) {
+	case failover.Monitor:
+		return b.Settings.ConfirmColdStart != ""
+	case failover.Set:
+		return slices.ContainsFunc(b.Edits, func(e failover.Edit) bool { return strings.EqualFold(e.Option, "confirm-cold-start") })
 	}
 	return false
 }
@@ -123,6 +138,12 @@ func (g *Gate) UnsupportedReason(c failover.Command) string {
 	}
 	if namesSites(c.Body) && !g.mayUse(Sites) {
 		return "the sentinel at " + g.MemberBelow(Sites) + " does not support distant-zones, or has not responded yet: upgrade all sentinels first"
+	}
+	if namesColdStart(c.Body) && !g.mayUse(Containment) {
+		return "the sentinel at " + g.MemberBelow(Containment) + " does not support confirm-cold-start, or has not responded yet: upgrade all sentinels first"
+	}
+	if b, ok := c.Body.(failover.Set); ok && b.NoLoss != nil && len(b.NoLoss.Members) > 0 && !g.mayUse(Containment) {
+		return "the sentinel at " + g.MemberBelow(Containment) + " does not support no-loss mode over Redis, or has not responded yet: upgrade all sentinels first"
 	}
 	switch c.Body.(type) {
 	case failover.Desire:

@@ -61,3 +61,22 @@ func TestSitesNeedEveryMember(t *testing.T) {
 		}
 	}
 }
+
+func TestColdStartNeedsEveryMember(t *testing.T) {
+	set := failover.Set{Name: "m", Edits: []failover.Edit{{Option: "confirm-cold-start", Values: []string{"yes"}}}}
+	for oldest, allowed := range map[int]bool{13: false, 14: true} {
+		g := Gate{Required: Sites, MemberBelow: func(level int) string {
+			if level > oldest {
+				return "old:26379"
+			}
+			return ""
+		}}
+		if why := g.UnsupportedReason(failover.Command{Body: set}); (why == "") != allowed {
+			t.Errorf("with a member of level %d: %q", oldest, why)
+		}
+	}
+	masters := []failover.Master{{Settings: failover.Settings{DistantZones: "b"}}, {Settings: failover.Settings{ConfirmColdStart: "no"}}}
+	if level := Required(&failover.Agreed{Masters: masters}); level != 14 {
+		t.Errorf("the required level is %d", level)
+	}
+}

@@ -312,5 +312,5 @@ func (t *Table) handleRefusal(p *peer, text string) {
 		t.cfg.Changed()
 		t.log.Info().Str("peer", p.id).Str("addr", p.addr).Msg("a Redis Sentinel monitors the same master: it does not take part in the sentinel cluster")
 	}
-	p.lastReply = time.Now()
+	p.lastReply, p.lacksRaft = time.Now(), lacksRaftCommand(text)
 }

@@ -90,6 +90,9 @@ func NewTable(cfg Config) *Table {
 	for id, addr := range t.meta().Peers {
 		t.peers[id] = &peer{id: id, addr: addr}
 	}
+	for id, addr := range t.meta().RedisSentinels {
+		t.peers[id] = &peer{id: id, addr: addr, kind: KindForeign}
+	}
 	return t
 }
 
@@ -122,6 +125,8 @@ type peer struct {
 	// tooOld is set if the peer's Vedette version cannot read the cluster's Raft log, so it cannot
 	// join; see tooOldLocked.
 	tooOld bool
+	// lacksRaft is set if the peer is of KindForeign, and has replied that it does not know SENTINEL RAFT.
+	lacksRaft bool
 
 	announced   bool          // listed in sentinel.conf or in a hello message for a monitored master
 	clockOffset time.Duration // how far its clock is ahead of the local one
@@ -276,6 +281,8 @@ func (t *Table) ForgetAbsent(id string) bool {
 	}
 	if p.replacedBy != (replacement{}) {
 		limit = membership.FastRemovalTimeout
+	} else if t.mixedLocked() && !t.allVotersRespondLocked() {
+		return false
 	}
 	if time.Since(later(later(p.lastReply, p.discoveredAt), t.started)) < limit {
 		return false
@@ -299,7 +306,7 @@ func (t *Table) DropRemoved(node Raft) {
 	defer t.mu.Unlock()
 	t.trackMembersLocked(ms)
 	for id, p := range t.peers {
-		if !p.removedAt.IsZero() && !t.repliedRecently(p) {
+		if !p.removedAt.IsZero() && !t.repliedRecently(p) && p.kind != KindForeign {
 			delete(t.peers, id)
 			t.cfg.Changed()
 		}

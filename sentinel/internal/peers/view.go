@@ -24,6 +24,9 @@ func (t *Table) View(node Raft, state *raftnode.State) membership.View {
 		Merged: t.meta().Merged, Truncated: state.Truncated(),
 		Quorum: state.Quorum(), CleanupAfter: t.cfg.CleanupAfter,
 	}
+	if t.mixedLocked() {
+		v.CleanupAfter = -1 // an unresponsive voter may be voting for a Redis Sentinel
+	}
 	if !v.Cluster.HasLeader && t.lastLeader == "" {
 		v.Leaderless = time.Since(t.leaderChangedAt)
 	}
@@ -105,6 +108,8 @@ func (t *Table) memberLocked(m raftnode.Member, members []raftnode.Member, leadi
 		status.Replaced = true
 	case p == nil:
 		status.UnresponsiveFor = time.Since(t.openedAt)
+	case p.kind == KindForeign && p.lacksRaft: // a Redis Sentinel responds at m's address
+		status.Replaced = true
 	case t.hasOtherServerID(p, m.ID):
 		// A sentinel replied with m's myid but a different Raft server ID. It has either replaced m or
 		// is a duplicate running alongside m. The leader may assume a replacement, because it probes a

@@ -203,7 +203,7 @@ func (g *Group) noteEnded(r *Registration) {
 func (reg *Registry) describe(r *Registration) topology.Proxy {
 	p := topology.Proxy{ID: r.ID, Addr: net.JoinHostPort(r.Host, strconv.Itoa(r.Port)), ReadPort: r.ReadPort,
 		Version: r.Version, Master: r.Master, Clients: r.Clients, Waiting: r.Waiting, Local: r.Local, Embedded: r.Embedded,
-		LinkFault: topology.LinkFault(r.LinkFault), BundleSerial: r.BundleSerial, Name: r.name}
+		LinkFault: topology.LinkFault(r.LinkFault), BundleSerial: r.BundleSerial, Name: r.name, Markers: r.Markers, MarkerFault: r.MarkerFault}
 	peer := reg.cfg.Peer(r.Sentinel)
 	if r.Embedded || peer.Known {
 		p.Sentinel = r.Sentinel
@@ -223,7 +223,7 @@ func ParseHeartbeat(text []byte) (h proxymsg.Heartbeat, err error) {
 	switch {
 	case len(text) > maxHeartbeatBytes || json.Unmarshal(text, &h) != nil,
 		!parse.IsWord(h.ID) || slices.ContainsFunc([]string{h.ID, h.Host, h.Hostname, h.Version, h.Master, h.Drain}, invalid),
-		slices.ContainsFunc([]string{h.LinkFault.Cause, h.LinkFault.Relay, h.LinkFault.RelayFault}, invalid),
+		slices.ContainsFunc([]string{h.LinkFault.Cause, h.LinkFault.Relay, h.LinkFault.RelayFault, h.Markers, h.MarkerFault}, invalid),
 		min(h.Port, h.ReadPort, h.Clients, h.Waiting) < 0 || max(h.Port, h.ReadPort) > math.MaxUint16,
 		invalid(h.Sentinel) || h.Probe != nil && (invalid(h.Probe.Result) || invalid(h.Probe.Detail)),
 		len(h.Blocked) > proxymsg.MaxBlocked:

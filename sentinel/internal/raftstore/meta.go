@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 
+	"github.com/vedette-ha/vedette/failover"
 	"github.com/vedette-ha/vedette/sentinel/internal/membership"
 )
 
@@ -55,6 +56,10 @@ type Meta struct {
 	// Peers maps myid to the last known address, so that peers can be found even if all data nodes are
 	// down and sentinel.conf lists none.
 	Peers map[string]string `json:"peers,omitempty"`
+	// RedisSentinels is like Peers for Redis and Valkey Sentinels.
+	RedisSentinels map[string]string `json:"redisSentinels,omitempty"`
+	// Votes holds the last vote in an election with Redis Sentinels, by master name.
+	Votes map[string]failover.Vote `json:"votes,omitempty"`
 }
 
 // ServerID returns the Raft server ID. A sentinel that loses its store gets a new ID, so it can never

@@ -15,7 +15,6 @@ import (
 	"github.com/vedette-ha/vedette/internal/desired/remote"
 	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/internal/resp"
-	"github.com/vedette-ha/vedette/internal/text/conf"
 )
 
 // ErrNotAdministrator is returned, wrapped, if a change was requested without sufficient permissions.
@@ -49,7 +48,7 @@ func (r *Reconciler) Prepare(ctx context.Context, group string, change desired.C
 	if err != nil {
 		return nil, err
 	}
-	next, err := first.State.Next(change, desired.Deployment{Servers: servers, Sentinel: first.Login, Allows: allows, ParseMemory: conf.ParseMemory})
+	next, err := first.State.Next(change, desired.Deployment{Servers: servers, Sentinel: first.Login, Allows: allows})
 	if err != nil {
 		return nil, err
 	}

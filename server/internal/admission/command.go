@@ -19,6 +19,7 @@ type Command struct {
 	Retried      bool // it has been admitted before, and was blocked since
 
 	FromMaster, FromReplica, FromSentinel bool
+	Supervised                            bool // sentinels supervise the server
 	Control                               bool // the connection has priority over clients
 }
 
@@ -82,6 +83,9 @@ type exemption uint8
 const (
 	noExemption        exemption = iota
 	withoutDenyOOM               // Commands without the denyoom flag, including all built-in reads
+	withoutDataset               // Commands that access no key, except SAVE, BGSAVE, BGREWRITEAOF and DEBUG
+	supervisedPing               // On a supervised server, PING, unless a sentinel sends it
+	addingNoData                 // Commands without the denyoom flag, except a sentinel's PING
 	queueable                    // Commands without the no-multi flag
 	helloMessages                // Sentinel hello messages
 	subscriberCommands           // The subscription commands, PING, QUIT and RESET
@@ -101,6 +105,12 @@ func (c *Command) has(e exemption) bool {
 	switch name := c.Spec.Name; e {
 	case withoutDenyOOM:
 		return c.Flags&frontend.DenyOOM == 0
+	case withoutDataset:
+		return !c.AccessesKeys && name != "SAVE" && name != "BGSAVE" && name != "BGREWRITEAOF" && name != "DEBUG"
+	case supervisedPing:
+		return name == "PING" && c.Supervised && !c.FromSentinel
+	case addingNoData: // the error makes the sentinels replace the master
+		return c.has(withoutDenyOOM) && (name != "PING" || !c.FromSentinel)
 	case queueable:
 		return !c.Spec.Has(frontend.NoMulti)
 	case helloMessages:

@@ -21,6 +21,7 @@ var (
 	errInMulti     = resp.NewError("ERR Command not allowed inside a transaction")
 	errReceiveOnly = resp.NewError("ERR Replica can't interact with the keyspace")
 	errScriptStale = resp.NewError("ERR Can not execute the command on a stale replica")
+	errDamaged     = resp.NewError("LOADING This server's data files are damaged, and it is waiting for a full sync")
 	// errGated uses the LOADING prefix, which clients expect after a restart and treat as retryable.
 	errGated = resp.NewError("LOADING This master has restarted and is waiting for its role to be confirmed")
 )
@@ -30,6 +31,7 @@ var (
 	errRolePending   = errors.New("this master is waiting for its role to be confirmed")
 	errCannotConfirm = errors.New("the master cannot confirm commands with enough in-sync replicas (no-loss mode)")
 	errLoading       = errors.New("the server is loading its dataset")
+	errDamagedFiles  = errors.New("its data files are damaged, and it is waiting for a full sync")
 	errPaused        = errors.New("writes are paused")
 
 	loadingReports = errs{Probe: errLoading, Primary: errLoading, Readiness: errors.New("loading the data set")}

@@ -43,6 +43,7 @@ type Condition uint8
 // The manual quotes these comments.
 const (
 	OutOfMemory  Condition = iota // Eviction could not get below maxmemory
+	Damaged                       // The server has started without its damaged files, and awaits a full sync
 	NoTerm                        // In no-loss mode, no sentinel has confirmed this master
 	Partitioned                   // As Unconfirmed, and no sentinel is in contact; a refused client is disconnected
 	Unconfirmed                   // In no-loss mode, too few in-sync replicas acknowledge this master
@@ -50,6 +51,8 @@ const (
 	GateExpired                   // The startup gate has been closed for a second
 	Importing                     // This master is the target of vedette migrate
 	DiskFailed                    // This master's last save or AOF write failed
+	DiskFull                      // A supervised master's last save failed, or its disk lacks room and enough replicas have some
+	NoRoom                        // Too few servers have room on their disks
 	FewReplicas                   // min-replicas-to-write is not met
 	Replica                       // The server is a replica
 	ReadOnly                      // This replica has replica-read-only, or is in no-loss mode
@@ -70,7 +73,7 @@ const (
 	HandingOver                   // A sentinel has paused this master for a planned failover
 	ShuttingDown                  // A shutdown is waiting for replicas or a successor
 	SlotsMoving                   // A slot is being migrated, or is open
-	Throttled                     // Writers wait for a lagging replica (repl-flow-control)
+	Throttled                     // Writers wait for a lagging replica (repl-flow-control), or for an AOF rewrite that frees disk space
 	Paused                        // A failover, a shutdown, MIGRATE or the startup gate has paused writes
 	RestorePause                  // A restore has paused writes
 	PauseWrite                    // CLIENT PAUSE WRITE is in effect
@@ -106,6 +109,7 @@ var table = [numConditions][numActivities]Outcome{
 	//             |   |   |   |   |   |   |   |   |   |   |   |   |   |   |   |   |   |   |   |   Primary
 	//             |   |   |   |   |   |   |   |   |   |   |   |   |   |   |   |   |   |   |   |   |   Readiness
 	OutOfMemory:  {no, no, no, no, __, no, __, no, no, __, __, __, __, __, __, __, __, __, __, no, __, __},
+	Damaged:      {no, no, no, __, __, no, __, __, __, __, __, __, __, __, __, wt, __, no, __, no, no, no},
 	NoTerm:       {no, no, no, __, __, __, __, __, __, __, __, __, wt, __, __, __, __, no, __, no, no, __},
 	Partitioned:  {no, no, no, __, __, __, __, __, __, __, __, __, wt, __, __, __, __, __, __, no, no, __},
 	Unconfirmed:  {no, no, no, __, __, __, __, __, __, __, __, __, wt, __, __, __, __, __, __, no, no, __},
@@ -113,6 +117,8 @@ var table = [numConditions][numActivities]Outcome{
 	GateExpired:  {__, no, no, no, __, __, __, __, __, __, __, __, __, __, __, __, __, __, __, __, __, __},
 	Importing:    {__, no, __, __, __, __, __, __, no, wt, __, wt, wt, __, __, __, __, __, __, no, __, __},
 	DiskFailed:   {__, no, __, __, no, __, __, __, no, __, __, __, __, __, __, __, __, __, no, no, __, __},
+	DiskFull:     {__, no, __, __, no, __, __, __, no, __, __, __, __, __, __, __, __, __, no, no, __, __},
+	NoRoom:       {__, no, __, __, __, __, __, __, no, __, __, __, __, __, __, __, __, __, no, no, __, __},
 	FewReplicas:  {__, no, __, __, __, __, __, __, no, __, __, __, __, __, __, __, __, __, __, no, __, __},
 	Replica:      {__, __, __, __, __, __, __, __, __, wt, __, __, wt, __, __, __, __, no, __, no, no, __},
 	ReadOnly:     {__, no, __, __, __, __, __, __, no, __, __, __, __, __, __, __, __, __, __, __, __, __},
@@ -144,6 +150,8 @@ var table = [numConditions][numActivities]Outcome{
 // rules gives the error of each row that refuses something, and the commands to which a row does not apply.
 var rules = [numConditions]rule{
 	OutOfMemory: {err: resp.ErrOOM, except: withoutDenyOOM},
+	Damaged: {err: errDamaged, except: withoutDataset,
+		errFor: errs{Restore: errDamagedFiles, Probe: errDamagedFiles, Primary: errDamagedFiles, Readiness: errDamagedFiles}},
 	NoTerm: {err: errNoTerm,
 		errFor: errs{Restore: errRolePending, Probe: errCannotConfirm, Primary: errCannotConfirm}},
 	Partitioned: {err: errPartitioned,
@@ -153,7 +161,9 @@ var rules = [numConditions]rule{
 	InMulti:     {err: errInMulti, except: queueable},
 	GateExpired: {err: errGated, except: helloMessages},
 	Importing:   {err: ErrImporting},
-	DiskFailed:  {detail: "MISCONF and the cause"},
+	DiskFailed:  {detail: "MISCONF and the cause", except: supervisedPing},
+	DiskFull:    {detail: "MISCONF and the cause", except: addingNoData},
+	NoRoom:      {detail: "MISCONF Too few servers have disk space", except: withoutDenyOOM},
 	FewReplicas: {err: resp.ErrNoReplicas},
 	Replica:     {err: errors.New("the server is a replica"), errFor: errs{Restore: ErrReplica}},
 	ReadOnly:    {err: resp.ErrReadOnly},

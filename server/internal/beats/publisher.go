@@ -1,6 +1,7 @@
 package beats
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"net"
@@ -31,6 +32,9 @@ type Publisher struct {
 	Vitals *Vitals
 	// Permits reports whether a user has the permissions for heartbeats.
 	Permits func(*acl.User) bool
+	// MayOrder reports whether a user may send [heartbeat.RestartOrder], which Restart executes.
+	MayOrder func(*acl.User) bool
+	Restart  func(requestID string)
 
 	running sync.WaitGroup
 	mu      sync.Mutex // guards the fields below
@@ -87,10 +91,20 @@ func (p *Publisher) Serve(ctx context.Context, u *acl.User, replies []byte, open
 		defer nc.Close()
 		defer context.AfterFunc(ctx, func() { nc.Close() })()
 		s := subscription{nc: nc, out: replies, credit: heartbeat.FirstWindow, heardAt: time.Now()}
+		s.onInput = func(input []byte) { p.handleRestartOrder(u, input) }
 		defer p.track(&s)()
 		for p.entitled(u) && s.send(p.Vitals) && s.wait(untilNextBeat(p.Vitals.Now())) {
 		}
 	})
+}
+
+// handleRestartOrder executes the order in a subscriber's input, if there is one. The subscriber repeats an order
+// that was split.
+func (p *Publisher) handleRestartOrder(u *acl.User, input []byte) {
+	_, rest, _ := bytes.Cut(input, []byte(heartbeat.RestartOrder))
+	if id, _, complete := bytes.Cut(rest, []byte{'\n'}); complete && p.MayOrder(u) {
+		p.Restart(string(id))
+	}
 }
 
 // Wait returns once all subscriptions have ended.
@@ -101,6 +115,7 @@ type subscription struct {
 	nc      net.Conn
 	out     []byte
 	in      [maxInputBytes + 1]byte
+	onInput func(input []byte)
 	credit  int // heartbeats that may be sent before the next acknowledgement
 	heardAt time.Time
 	late    bool // this process was not running when the heartbeat was due
@@ -144,6 +159,7 @@ func (s *subscription) wait(d time.Duration) bool {
 		n, err := s.nc.Read(s.in[:])
 		if total += n; n > 0 {
 			s.credit, s.heardAt = heartbeat.Window, time.Now()
+			s.onInput(s.in[:n])
 		}
 		if err != nil {
 			s.early, s.late = time.Now().Before(due), time.Since(due) > heartbeat.Interval

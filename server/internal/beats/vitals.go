@@ -13,8 +13,10 @@ import (
 type State struct {
 	Replica, Loading bool
 	WriteFault       info.WriteFault
-	Silent           bool // CLIENT PAUSE … SILENT imitates a frozen process
-	Protected        bool // protected-mode refuses remote clients
+	Silent           bool               // CLIENT PAUSE … SILENT imitates a frozen process
+	Protected        bool               // protected-mode refuses remote clients
+	Restart          info.RestartEffect // empty if the server cannot restart itself
+	StopGrace        time.Duration      // how long a request may delay a shutdown
 }
 
 // Waits describes the replies that are held at the end of an event-loop iteration.
@@ -31,6 +33,8 @@ type Vitals struct {
 	Disk  *diskwait.Tracker
 	// Master fills in what a replica knows about its master.
 	Master func(*info.Beat)
+	// Request returns the request that is blocking the event loop, or the zero value.
+	Request func() info.RunningRequest
 
 	busySince             atomic.Int64 // start of the current iteration plus 1; 0 while the loop sleeps
 	command               atomic.Pointer[string]
@@ -76,10 +80,7 @@ const maxWaitStep = heartbeat.Interval * 3 / 2
 func (v *Vitals) EndIteration(now time.Duration, state State, offset int64, w Waits) {
 	v.SetCommand(nil)
 	v.announced.endIteration(now)
-	if old := v.state.Load(); old == nil || *old != state {
-		v.state.Store(new(state))
-	}
-	storeIfChanged(&v.offset, offset)
+	v.SetState(state, offset)
 	if v.waited += min(now-v.observedAt, maxWaitStep); w != v.waits {
 		v.waited = 0
 	}
@@ -93,6 +94,15 @@ func (v *Vitals) EndIteration(now time.Duration, state State, offset int64, w Wa
 	}
 	storeIfChanged(&v.heldDisk, int64(disk))
 	storeIfChanged(&v.heldReplica, int64(replica))
+}
+
+// SetState publishes the state and the replication offset. It must precede the release of replies in the middle of an
+// iteration, so that the offset covers every acknowledged write.
+func (v *Vitals) SetState(state State, offset int64) {
+	if old := v.state.Load(); old == nil || *old != state {
+		v.state.Store(new(state))
+	}
+	storeIfChanged(&v.offset, offset)
 }
 
 func storeIfChanged(a *atomic.Int64, n int64) {
@@ -125,6 +135,9 @@ func (v *Vitals) Beat() info.Beat {
 		Offset: v.offset.Load(), Busy: v.Busy(), ReplicaWait: time.Duration(v.heldReplica.Load())}
 	if name := v.command.Load(); name != nil && b.Busy > 0 {
 		b.Command = *name
+	}
+	if b.Busy >= heartbeat.Interval {
+		b.Request = v.Request()
 	}
 	if b.MayPause = v.announced.current(); b.Command != "" && b.Busy >= heartbeat.Interval {
 		b.MayPause = max(b.MayPause, b.Busy) // copying what a command has built takes no longer than building it

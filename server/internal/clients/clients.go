@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/vedette-ha/vedette/internal/acl"
+	"github.com/vedette-ha/vedette/internal/fairshare"
 	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/internal/netpoll"
 	"github.com/vedette-ha/vedette/internal/ordered"
@@ -31,6 +32,8 @@ type Session[C any] interface {
 // Registry holds the open sessions by ID, oldest first. It belongs to the event loop.
 type Registry[C Session[C]] struct {
 	ordered.Map[uint64, C]
+	// Hosts counts the clients that have a regular slot of maxclients.
+	Hosts  fairshare.Hosts
 	cfg    *config.Config
 	loop   *loop.Loop
 	lastID uint64

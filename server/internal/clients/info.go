@@ -76,6 +76,8 @@ func (r *Registry[C]) AppendTopClient(b []byte) []byte {
 			top = g
 		}
 	}
+	const maxHosts = 5
+	top.Hosts = r.Hosts.Summary(maxHosts)
 	return top.AppendInfo(b)
 }
 

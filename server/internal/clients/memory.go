@@ -41,7 +41,48 @@ func (c Charge) bucket() int { return min(bits.Len(uint(c.Bytes)>>firstBucketBit
 type Memory[C comparable] struct {
 	bytes   [numPools]int64
 	buckets [numBuckets]ordered.Map[C, *Charge]
+	// shared counts the sessions that are charged for each immutable buffer, and duplicates is the size of all but
+	// the first charge.
+	shared     map[bufferID]int
+	duplicates int64
 }
+
+type bufferID struct {
+	start *byte
+	size  int
+}
+
+// Share records that one more session is charged for buf, which is not empty. The totals count it once.
+func (m *Memory[C]) Share(buf []byte) {
+	if m.shared == nil {
+		m.shared = map[bufferID]int{}
+	}
+	id := bufferID{&buf[0], len(buf)}
+	m.shared[id]++
+	if m.shared[id] > 1 {
+		m.duplicates += int64(len(buf))
+	}
+}
+
+// Unshare undoes [Memory.Share]. It ignores other buffers.
+func (m *Memory[C]) Unshare(buf []byte) {
+	if len(m.shared) == 0 || len(buf) == 0 {
+		return
+	}
+	id := bufferID{&buf[0], len(buf)}
+	if m.shared[id] <= 1 {
+		delete(m.shared, id)
+		return
+	}
+	m.shared[id]--
+	m.duplicates -= int64(len(buf))
+}
+
+// Exempt returns the bytes of the pool of that name.
+func (m *Memory[C]) Exempt() int64 { return m.bytes[Exempt] }
+
+// Evictable returns the bytes of the pool of that name.
+func (m *Memory[C]) Evictable() int64 { return m.bytes[Evictable] - m.duplicates }
 
 // Update replaces c's charge, which the session stores and only Update changes.
 func (m *Memory[C]) Update(c C, charge *Charge, now Charge) {
@@ -61,7 +102,7 @@ func (m *Memory[C]) Update(c C, charge *Charge, now Charge) {
 }
 
 // Clients returns the bytes of normal clients, subscribers and the master link.
-func (m *Memory[C]) Clients() int64 { return m.bytes[Exempt] + m.bytes[Evictable] }
+func (m *Memory[C]) Clients() int64 { return m.bytes[Exempt] + m.Evictable() }
 
 // Replicas returns the bytes of replicas' sessions.
 func (m *Memory[C]) Replicas() int64 { return m.bytes[Replicas] }
@@ -69,13 +110,22 @@ func (m *Memory[C]) Replicas() int64 { return m.bytes[Replicas] }
 // Total returns the bytes of all sessions.
 func (m *Memory[C]) Total() int64 { return m.Clients() + m.Replicas() }
 
-// Evict calls evict for sessions, largest bucket first, until their total is within maxmemory-clients.
-func (m *Memory[C]) Evict(cfg *config.Config, evict func(C)) {
+// configuredLimit returns maxmemory-clients in bytes, or 0.
+func configuredLimit(cfg *config.Config) int64 {
 	limit := cfg.MaxMemoryClients
 	if limit < 0 {
 		limit = int64(float64(cfg.MaxMemory) / 100 * float64(-limit))
 	}
-	over := func() bool { return limit != 0 && m.bytes[Evictable] > max(limit, minLimit) }
+	if limit == 0 {
+		return 0
+	}
+	return max(limit, minLimit)
+}
+
+// Evict calls evict for sessions, largest bucket first, until their total is within maxmemory-clients.
+func (m *Memory[C]) Evict(cfg *config.Config, evict func(C)) {
+	limit := configuredLimit(cfg)
+	over := func() bool { return limit != 0 && m.Evictable() > limit }
 	for i := numBuckets - 1; i >= 0 && over(); i-- {
 		for c := range m.buckets[i].All() {
 			if evict(c); !over() {

@@ -4,6 +4,10 @@
 package datadir
 
 import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -13,6 +17,8 @@ import (
 	"github.com/vedette-ha/vedette/internal/platform/atomicfile"
 	"github.com/vedette-ha/vedette/internal/platform/durable"
 	"github.com/vedette-ha/vedette/server/config"
+	"github.com/vedette-ha/vedette/server/internal/damage"
+	"github.com/vedette-ha/vedette/server/internal/diskroom"
 	"github.com/vedette-ha/vedette/server/internal/diskwait"
 	"github.com/vedette-ha/vedette/server/loop"
 )
@@ -21,13 +27,18 @@ import (
 type Watch struct {
 	// Files are checked by each poll. Their owners register them.
 	Files *durable.Set
+	// Damage is set by the start and by a full sync. A poll notices when the operator has removed the kept files.
+	Damage damage.State
+	// Room keeps the AOF from filling the disk. The server sets it.
+	Room *diskroom.Monitor
 
 	cfg     *config.Config
 	loop    *loop.Loop
 	ops     *diskwait.Tracker
 	virtual bool
 
-	free           int64 // bytes; -1: unknown
+	free           int64  // bytes; -1: unknown
+	device         string // identifies the file system on this host; "" if unknown
 	polling        bool
 	began          time.Duration // start of the current poll
 	next, nextSync time.Duration
@@ -53,29 +64,63 @@ func (w *Watch) Poll() {
 		return
 	}
 	w.polling, w.began, w.next = true, w.loop.TurnMono, w.loop.TurnMono+diskPollInterval
-	dir, sync := w.cfg.Dir, w.persistenceEnabled() && !w.virtual && w.began >= w.nextSync
+	dir, sync := w.cfg.Dir, w.cfg.Persists() && !w.virtual && w.began >= w.nextSync
 	if sync {
 		w.nextSync = w.began + diskSyncInterval
 	}
 	op := diskwait.Op{Began: w.loop.Mono()}
 	w.ops.Begin(op)
+	kept := w.Damage.Kept
 	w.loop.Go(func() {
 		w.Files.Check()
 		if sync {
 			_ = atomicfile.SyncDir(dir) // only the duration matters: saves and the AOF report their own errors
 		}
-		free := int64(-1)
-		var st unix.Statfs_t
-		if unix.Statfs(dir, &st) == nil && st.Blocks > 0 {
-			free = int64(st.Bavail) * int64(st.Bsize)
-		}
+		free := freeSpace(dir)
+		removed := kept != "" && isMissing(kept)
 		w.ops.End(op)
-		w.loop.Post(func() { w.free, w.polling = free, false })
+		w.loop.Post(func() {
+			w.free, w.polling = free, false
+			if removed {
+				w.Damage.Kept = ""
+			}
+		})
 	})
 }
 
-// persistenceEnabled reports whether the AOF or save points are configured.
-func (w *Watch) persistenceEnabled() bool { return w.cfg.AppendOnly || len(w.cfg.SavePoints) > 0 }
+// freeSpace returns the free bytes of a file system, or -1.
+func freeSpace(dir string) int64 {
+	var st unix.Statfs_t
+	if unix.Statfs(dir, &st) != nil || st.Blocks == 0 {
+		return -1
+	}
+	return int64(st.Bavail) * int64(st.Bsize)
+}
+
+// Virtual reports whether time is virtual. Nothing may then depend on the real disk's size.
+func (w *Watch) Virtual() bool { return w.virtual }
+
+// MeasureNow blocks for a first measurement, so that no sentinel derives maxmemory without one.
+func (w *Watch) MeasureNow() {
+	var st unix.Stat_t
+	if !w.virtual && unix.Stat(w.cfg.Dir, &st) == nil {
+		w.free, w.device = freeSpace(w.cfg.Dir), fmt.Sprintf("%x", st.Dev)
+	}
+}
+
+// AppendLimit appends the INFO fields about the largest dataset that fits the disk. used is the size of the AOF.
+func (w *Watch) AppendLimit(b []byte, used int64) []byte {
+	if w.free < 0 || w.device == "" {
+		return b
+	}
+	limit := info.DatasetLimit(w.free+used, w.cfg.AppendOnly, len(w.cfg.SavePoints) > 0)
+	return info.Append(b, "vedette_disk_limit", max(limit, 1), "vedette_disk_id", w.device)
+}
+
+func isMissing(path string) bool {
+	_, err := os.Lstat(path)
+	return errors.Is(err, fs.ErrNotExist)
+}
 
 // minFreeBytes is the free space below which the next AOF write is expected to fail.
 const minFreeBytes = 64 << 10
@@ -95,7 +140,7 @@ func (w *Watch) FaultsChanged() bool {
 
 // AppendInfo appends the disk's fields to INFO persistence. pending is the age of the AOF's oldest operation.
 func (w *Watch) AppendInfo(b []byte, pending time.Duration) []byte {
-	if !w.persistenceEnabled() {
+	if !w.cfg.Persists() {
 		return b
 	}
 	if w.free >= 0 {

@@ -31,7 +31,8 @@ type Endpoints struct {
 	Cluster   *node.Node // nil outside cluster mode
 	Info      func(sections [][]byte) []byte
 	Refusal   func(admission.Activity) error
-	Protected func() bool // whether protected-mode rejects remote clients
+	Liveness  func() error // why the process should be restarted
+	Protected func() bool  // whether protected-mode rejects remote clients
 }
 
 // Handler serves metrics, health probes and the cluster dashboard.
@@ -63,7 +64,7 @@ func (e *Endpoints) Handler() http.Handler {
 		return err
 	}))
 	mux.HandleFunc("GET /{$}", e.clusterDashboard())
-	mux.HandleFunc("GET /healthz", e.probe(func() error { return nil }))
+	mux.HandleFunc("GET /healthz", e.probe(e.Liveness))
 	mux.HandleFunc("GET /readyz", e.probe(func() error { return e.Refusal(admission.Readiness) }))
 	mux.HandleFunc("GET /primary", e.probe(func() error { return e.Refusal(admission.Primary) }))
 	return mux

@@ -81,6 +81,25 @@ func (g *Gate) Resume() {
 	}
 }
 
+// Supervised reports whether sentinels supervise this server now.
+func (g *Gate) Supervised() bool {
+	return g.repl.Monitored() || (g.cluster != nil && g.cluster.Supervised())
+}
+
+// WasSupervised reports, after ReadMarker, whether they did before this start, or the configuration expects them to.
+func (g *Gate) WasSupervised() bool { return g.marker.found }
+
+// StoppedWith returns, after ReadMarker, the dataset at the last graceful shutdown, and whether the RDB file is
+// unchanged since. After a crash, the dataset is unknown.
+func (g *Gate) StoppedWith() (d lineage.Dataset, sameFile bool) {
+	var runID, dataset, stamp string
+	var hadAOF bool
+	if _, err := fmt.Sscanf(g.marker.stopLine, stopFormat, &runID, &dataset, &stamp, &hadAOF); err != nil {
+		return d, false
+	}
+	return lineage.Parse(dataset), stamp == fileStamp(g.cfg.RDBPath())
+}
+
 // fileStamp returns a fingerprint made of the file's size and modification time.
 func fileStamp(path string) string {
 	st, err := os.Stat(path)
@@ -93,7 +112,7 @@ func fileStamp(path string) string {
 // UpdateMarker creates, moves or removes the file that marks this server as monitored by sentinels,
 // after a change of the replica guard, dir or dbfilename.
 func (g *Gate) UpdateMarker() {
-	if !g.repl.Monitored() && (g.cluster == nil || !g.cluster.Supervised()) {
+	if !g.Supervised() {
 		g.marker.file.Remove()
 	} else if path := g.cfg.RDBPath() + markerSuffix; path != g.marker.file.Path() {
 		g.writeMarker(path, "")

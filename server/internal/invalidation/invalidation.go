@@ -28,6 +28,9 @@ type Client interface {
 // it is invalidated, so a client gets one invalidation until it reads the key again. As in Redis, the database
 // number is ignored. A Tracker belongs to the event loop.
 type Tracker[C Client] struct {
+	// MaxBytes, unless it is 0, limits the table like tracking-table-max-keys.
+	MaxBytes int64
+
 	cfg      *config.Config
 	all      *ordered.Map[uint64, C]
 	clients  int           // with tracking enabled
@@ -85,7 +88,7 @@ func (t *Tracker[C]) SetMode(c C, next tracking.Mode) {
 	t.clients += bit.Of(next.On) - bit.Of(was.On)
 	switch {
 	case t.clients == 0:
-		*t = Tracker[C]{cfg: t.cfg, all: t.all}
+		*t = Tracker[C]{MaxBytes: t.MaxBytes, cfg: t.cfg, all: t.all}
 	case t.keys == nil:
 		t.keys = caches.NewTable()
 	}
@@ -116,21 +119,23 @@ func (t *Tracker[C]) Read(c C, id uint64, cmd *command.Command, args [][]byte) {
 // grows while the table stays over the limit.
 const evictBatch = 100
 
-// Limit invalidates random keys while the table exceeds tracking-table-max-keys.
+// Limit invalidates random keys while the table exceeds tracking-table-max-keys or MaxBytes.
 func (t *Tracker[C]) Limit() {
-	limit := t.cfg.TrackingTableMaxKeys
-	if limit == 0 || t.keys == nil {
-		return
-	}
 	var noWriter C
 	for range evictBatch * (t.behind + 1) {
-		if int64(t.keys.Len()) <= limit {
+		if !t.isOverLimit() {
 			t.behind = 0
 			return
 		}
 		t.invalidate(t.keys.Any(), noWriter)
 	}
 	t.behind++
+}
+
+func (t *Tracker[C]) isOverLimit() bool {
+	keys, maxKeys := int64(t.keys.Len()), t.cfg.TrackingTableMaxKeys
+	tooLarge := keys > 0 && t.MaxBytes > 0 && t.keys.Memory() > t.MaxBytes
+	return tooLarge || (maxKeys > 0 && keys > maxKeys)
 }
 
 // Changed invalidates a modified key in client-side caches. writer is the client that

@@ -6,11 +6,12 @@ package masterlink
 import (
 	"context"
 	"errors"
+	"io/fs"
 	"net"
 	"os"
-	"path/filepath"
 	"strconv"
 	"sync/atomic"
+	"syscall"
 
 	"github.com/rs/zerolog"
 
@@ -35,8 +36,12 @@ type Host interface {
 	ApplyActions()
 	// PostponeRewrite stops an AOF rewrite, because the dataset is about to be replaced.
 	PostponeRewrite()
+	// SetDamageAside moves the files that the server could not load at its start, if any.
+	SetDamageAside() error
 	// Load replaces the dataset with the master's snapshot at path, and calls done.
 	Load(path string, full *replication.FullSync, done func(error))
+	// DropsSyncFile reports whether that snapshot is deleted afterwards, instead of becoming the RDB file.
+	DropsSyncFile() bool
 	// Changes returns the number of changes since the last save.
 	Changes() int
 	// ForLog hides user data in an error, if the configuration says so.
@@ -58,6 +63,8 @@ type Link struct {
 	deferred      *replication.Attempt  // not started, because the server was stopping
 	changesAtSync int                   // Host.Changes at the end of the last full sync
 	watch         atomic.Pointer[watch] // nil on a master
+
+	padding []byte // see Pad
 
 	db        int         // database selected by the master's stream
 	noDB      bool        // the selected database does not exist here
@@ -131,10 +138,14 @@ func (l *Link) Cancel(a *replication.Attempt) {
 	}
 }
 
-// Load renames a received snapshot to dbfilename and loads it incrementally, replacing the
-// dataset.
+// Load loads a received snapshot incrementally, replacing the dataset and the RDB file.
 func (l *Link) Load(full *replication.FullSync) {
-	path := filepath.Join(l.cfg.Dir, l.cfg.DBFilename)
+	rdb, drop := l.cfg.RDBPath(), l.host.DropsSyncFile()
+	if err := l.host.SetDamageAside(); err != nil {
+		l.loop.Go(full.Remove)
+		l.loop.After(0, func() { l.loaded(full, err) })
+		return
+	}
 	l.host.PostponeRewrite()
 	keep := l.aof.Suspend()
 	ctx, stop := context.WithCancel(l.loop.Context())
@@ -148,14 +159,19 @@ func (l *Link) Load(full *replication.FullSync) {
 		l.changesAtSync = l.host.Changes()
 		l.loop.Go(func() { // wait for the keepalive goroutine without blocking the event loop
 			<-alive
+			if drop {
+				received := bulkio.Pin(full.Path)
+				full.Remove()
+				defer received.Free(l.loop.Context())
+			}
 			if !l.loop.Post(func() { l.loaded(full, err) }) {
 				replication.Outcome{Full: full}.Discard()
 			}
 		})
 	}
 	l.loop.Go(func() {
-		defer bulkio.Pin(path).Free(l.loop.Context())
-		err := os.Rename(full.Path, path)
+		defer bulkio.Pin(rdb).Free(l.loop.Context())
+		path, err := replaceRDB(rdb, full.Path, drop)
 		if err == nil {
 			keep(path)
 		}
@@ -170,6 +186,18 @@ func (l *Link) Load(full *replication.FullSync) {
 			l.host.Load(path, full, done)
 		})
 	})
+}
+
+// replaceRDB puts a received snapshot in place of the RDB file or, with drop, only removes that file. It returns
+// the snapshot's path.
+func replaceRDB(rdb, received string, drop bool) (string, error) {
+	if !drop {
+		return rdb, os.Rename(received, rdb)
+	}
+	if err := syscall.Unlink(rdb); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return "", err
+	}
+	return received, nil
 }
 
 func (l *Link) loaded(full *replication.FullSync, err error) {

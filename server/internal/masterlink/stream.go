@@ -83,9 +83,25 @@ func (l *Link) Applied(p []byte, db int, inMulti, noChange bool) bool {
 	return true
 }
 
-// Disconnected discards an incomplete transaction, which the master will resend. The selected database
+// Pad holds back an empty line of the master's stream. It may stand for a part of a command that another server
+// has, so the offset must not advance before the next command begins.
+func (l *Link) Pad(p []byte) { l.padding = append(l.padding, p...) }
+
+// EndPadding applies the lines held back by Pad. It must be called before each command is executed.
+func (l *Link) EndPadding() {
+	if p := l.padding; p != nil {
+		l.padding = nil
+		l.aof.Applied(l.Offset(), p, true)
+		l.Applied(p, l.db, false, true)
+	}
+}
+
+// Disconnected discards padding and an incomplete transaction, which the master will resend. The selected database
 // stays, because a partial resync does not repeat the SELECT.
-func (l *Link) Disconnected() { l.unapplied.Reset() }
+func (l *Link) Disconnected() {
+	l.unapplied.Reset()
+	l.padding = nil
+}
 
 // ScheduleAck makes the next call of SendDueAck send an ACK.
 func (l *Link) ScheduleAck() { l.ackDue = true }

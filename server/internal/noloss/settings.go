@@ -46,5 +46,8 @@ func (n *Mode) AppendDurabilityInfo(b []byte) []byte {
 	if setting == "" || !n.repl.Keeping() {
 		return b
 	}
+	if !n.cfg.Persists() {
+		b = info.Append(b, "noloss_no_persistence", 1)
+	}
 	return info.Append(b, "noloss_volatile_setting", setting, "noloss_was_durable", bit.Of(n.settings.wasDurable))
 }

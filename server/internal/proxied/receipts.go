@@ -39,6 +39,14 @@ func (r *Session) BeginRequest(readsAfterWrite bool) {
 // [resume.Suspend].
 func (r *Session) Numbering() bool { return r.numbering }
 
+// RequestOrdinal returns the number of the current request plus 1, or 0 if it has none. r may be nil.
+func (r *Session) RequestOrdinal() int64 {
+	if r == nil || !r.numbering {
+		return 0
+	}
+	return int64(r.unrecorded.Next()) + 1
+}
+
 // Memory returns the size in bytes of the replies that are neither acknowledged by the proxy nor
 // replicated yet. r may be nil.
 func (r *Session) Memory() int {

@@ -71,6 +71,9 @@ func (d *Driver) Handshake(ctx *command.Ctx, peer *replication.Peer, addr func()
 	case len(args) == 2 && resp.Is(args[0], "lineage") && !isLoading:
 		d.Node.Introduced(peer, addr(), d.loop.Now())
 		ctx.Out.Status(d.Node.Stream().DescribeTo(string(args[1]), d.Node.IsMaster()))
+	case len(args) == 2 && resp.Is(args[0], "stored") && !isLoading:
+		text, _ := d.Node.DescribeStored() // an empty reply permits nothing
+		ctx.Out.Status(text)
 	case len(args) == 2 && resp.Is(args[0], "cluster-node") && d.Cluster != nil:
 		if isLoading { // the reply would be misleading: the startup gate closes only after loading
 			return true, resp.ErrLoading

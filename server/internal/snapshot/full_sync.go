@@ -31,6 +31,7 @@ func (m *Manager) StartSync(sy *replication.Sync) error {
 		}
 		j.forSync = true
 		if sy.Target == replication.ToFile {
+			j.dropsFile = m.host.DropsSyncFile()
 			m.saves++
 			m.log.Info().Msgf("Background saving started by pid %d", os.Getpid())
 		} else {

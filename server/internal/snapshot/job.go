@@ -35,6 +35,7 @@ type job struct {
 	done         func(error)         // if set, receives the result, which then is not that of a background save
 	beforeRename func() error        // if set, may keep the complete file from replacing path
 	forSync      bool                // started for replicas rather than by a save
+	dropsFile    bool                // path is deleted once it is open for the replicas
 	scan         *keyspace.Snapshot
 	version      int  // the oldest RDB version that can hold the data
 	valkey       bool // field TTLs are written in Valkey's format
@@ -218,7 +219,7 @@ func (j *job) producer() func(ctx context.Context) (*os.File, error) {
 		return func(ctx context.Context) (*os.File, error) { return nil, encode(ctx, nil) }
 	}
 	path, o, log := j.path, j.m.fileOptions(), j.m.log
-	enc, remove, beforeRename := j.encoder, j.m.dropsSyncFiles(), j.beforeRename
+	enc, remove, beforeRename := j.encoder, j.dropsFile, j.beforeRename
 	return func(ctx context.Context) (*os.File, error) {
 		previous := bulkio.Pin(path)
 		defer j.m.loop.Go(func() { previous.Free(j.m.loop.Context()) })
@@ -269,11 +270,6 @@ func (j *job) encodeTo(sync *replication.Sync) func(ctx context.Context, file io
 		sync.Transfer.Finish(err)
 		return err
 	}
-}
-
-// dropsSyncFiles reports whether a file that was made only for replicas is deleted afterwards.
-func (m *Manager) dropsSyncFiles() bool {
-	return m.cfg.RDBDelSyncFiles && len(m.cfg.SavePoints) == 0 && !m.cfg.AppendOnly
 }
 
 // ended handles the result of a job after its goroutine exits.

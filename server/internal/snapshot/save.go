@@ -94,6 +94,9 @@ func (m *Manager) cancelSave(ctx *command.Ctx) error {
 	return nil
 }
 
+// ScheduleSave has Cron start a background save.
+func (m *Manager) ScheduleSave() { m.scheduled = true }
+
 // LastSaveCommand runs LASTSAVE.
 func (m *Manager) LastSaveCommand(ctx *command.Ctx) error {
 	ctx.Out.Int(m.lastSave)
@@ -125,7 +128,7 @@ func (m *Manager) saved(j *job, err error) {
 		m.Changes -= j.dirty
 		m.lastSave = m.loop.TurnWall / 1000
 		m.failed = false
-		if j.sync == nil || !m.dropsSyncFiles() {
+		if !j.dropsFile {
 			m.rdbSaved()
 		}
 	case errors.Is(err, persist.ErrAborted), errors.Is(err, context.Canceled):

@@ -25,6 +25,8 @@ type Host interface {
 	Alive()
 	// Saved is called when the RDB file has been written.
 	Saved()
+	// DropsSyncFile reports whether a file that is made only for replicas is deleted afterwards.
+	DropsSyncFile() bool
 	// ApplyActions executes the pending actions of replication.Node.
 	ApplyActions()
 }

@@ -31,6 +31,7 @@ func (*fixture) Functions() [][]byte { return nil }
 func (*fixture) Aux() []persist.Aux  { return nil }
 func (*fixture) UsedMemory() int64   { return 0 }
 func (*fixture) ApplyActions()       {}
+func (*fixture) DropsSyncFile() bool { return false }
 func (f *fixture) Alive()            {}
 func (f *fixture) Partial() bool     { return f.partial }
 func (f *fixture) Saved()            { f.written++ }

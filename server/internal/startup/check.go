@@ -10,6 +10,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/internal/platform/fscheck"
 	"github.com/vedette-ha/vedette/server/config"
+	"github.com/vedette-ha/vedette/server/internal/damage"
 	"github.com/vedette-ha/vedette/server/internal/gate"
 	"github.com/vedette-ha/vedette/server/missing"
 	"github.com/vedette-ha/vedette/server/node"
@@ -26,18 +27,35 @@ func Check(c *config.Config) error {
 		p.Identity.CheckUsable(c.TLS.Replication || c.TLS.Cluster), checkDataFiles(c))
 }
 
+// CanResync reports whether a server that starts with c is supervised, and would wait for a master's dataset: as a
+// replica, or behind the startup gate.
+func CanResync(c *config.Config) bool {
+	if c.ClusterEnabled {
+		return gate.StartsMonitored(c) && node.CanResync(c)
+	}
+	return gate.StartsMonitored(c) && (!c.ReplicaOf.IsZero() || c.StartupGate != config.GateNo)
+}
+
+// outlivesDamage reports whether a server would start with c although its data files are damaged.
+func outlivesDamage(c *config.Config) bool { return CanResync(c) && damage.FindKept(c) == "" }
+
 // checkDataFiles checks the first bytes of the data files; a [Scanner] reads the rest.
 func checkDataFiles(cfg *config.Config) error {
 	paths, err := dataFiles(cfg)
+	if err != nil && outlivesDamage(cfg) && damage.Proven(err, "", nil) {
+		return nil
+	}
 	for _, path := range paths {
 		start, err := fscheck.ReadStart(path, 8)
 		isRDB := path == filepath.Join(cfg.Dir, cfg.DBFilename)
 		begins := func(magic string) bool { return bytes.HasPrefix(start, []byte(magic)) }
 		switch {
 		case isRDB && errors.Is(err, fs.ErrNotExist):
+		case errors.Is(err, fs.ErrNotExist) && outlivesDamage(cfg):
+			return nil
 		case err != nil:
 			return err
-		case begins("REDIS"), begins("VALKEY"):
+		case begins("REDIS"), begins("VALKEY"), outlivesDamage(cfg):
 		case isRDB, len(start) > 0 && !begins("*") && !begins("#"):
 			return corruptFileError(cfg, path, 0)
 		}

@@ -65,10 +65,11 @@ func (s *Scanner) pass(ctx context.Context) *corruption {
 	return nil
 }
 
-// Err returns the corruption that the last pass found, unless a rewrite has replaced that file.
+// Err returns the corruption that the last pass found, unless a rewrite has replaced that file, or the server
+// would start regardless.
 func (s *Scanner) Err() error {
 	c, cfg := s.corrupt.Load(), s.cfg.Load()
-	if c == nil {
+	if c == nil || outlivesDamage(cfg) {
 		return nil
 	}
 	if paths, _ := dataFiles(cfg); !slices.Contains(paths, c.path) || !isAt(c.file, c.path) {

@@ -27,8 +27,8 @@ func AppendOmitted(b []byte, n int) []byte {
 func AppendLocal(b []byte) []byte { return append(b, "#"+localRemark+"\r\n"...) }
 
 // Backlog rebuilds the end of the replication stream from the last entries of an AOF. Servers that crash together
-// differ by their last writes, and would otherwise need a full sync. Newlines, which replicas count and ignore,
-// stand in for the omitted bytes. Whatever it cannot account for discards all that precedes it.
+// differ by their last writes, and would otherwise need a full sync. Padding, which replicas count and ignore,
+// stands in for the omitted bytes. Whatever it cannot account for discards all that precedes it.
 type Backlog struct {
 	Size int64 // how many bytes are wanted
 
@@ -65,12 +65,20 @@ func (b *Backlog) Add(c *Command, length int64, integrity Integrity) {
 	}
 }
 
+// paddingEnd is the shortest command that is omitted.
+const paddingEnd = "*1\r\n$4\r\nPING\r\n"
+
+// pad appends n bytes of padding: newlines, and a PING. A reader can start at any boundary of the omitted commands,
+// because none lies inside that PING. And it records no offset before it has the PING, which ends at a boundary.
 func (b *Backlog) pad(n int64) {
 	if n < 0 || n > b.Size-int64(len(b.stream)-b.complete) {
 		b.discard()
 		return
 	}
 	b.stream = append(b.stream, bytes.Repeat([]byte{'\n'}, int(n))...)
+	if int(n) >= len(paddingEnd) {
+		copy(b.stream[len(b.stream)-len(paddingEnd):], paddingEnd)
+	}
 }
 
 func (b *Backlog) discard() { b.stream, b.anchored, b.complete = b.stream[:0], false, 0 }

@@ -19,9 +19,11 @@ func backlogOf(entries string) *Backlog {
 func backlogCases() map[string]string {
 	return map[string]string{
 		incrCommand + "#OMITTED 2\r\n" + incrCommand + "#@145 0\r\n":        incrCommand + "\n\n" + incrCommand + "\n",
+		"#OMITTED 24\r\n" + incrCommand + "#@145 0\r\n":                     strings.Repeat("\n", 10) + "*1\r\n$4\r\nPING\r\n" + incrCommand,
 		incrCommand + "#LOCAL\r\n#@124 0\r\n" + incrCommand + "#@145 0\r\n": incrCommand,
 		incrCommand + "#REPL@- id 124 0\r\n" + incrCommand + "#@145 0\r\n":  incrCommand,
 		incrCommand + incrCommand + incrCommand + "#@145 0\r\n":             "",
+		incrCommand + "#@145 0\r\n":                                         incrCommand + strings.Repeat("\n", 10) + "*1\r\n$4\r\nPING\r\n",
 		incrCommand + "#@121 0\r\n":                                         "",
 		"#OMITTED 99999999999\r\n" + incrCommand + "#@145 0\r\n":            "",
 		"*1\r\n$04\r\nPING\r\n#@145 0\r\n":                                  "",

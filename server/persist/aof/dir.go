@@ -176,8 +176,8 @@ func (f *Folder) openWithoutManifest() error {
 			continue // created, but not yet in a manifest at the time of the crash
 		}
 		if kind, ours := f.kind(name); ours && (kind == "base.rdb" || kind == "base.aof" || kind == "incr.aof") {
-			return fmt.Errorf("%s holds %s but no %s: put the manifest back, or move the files away to start without them",
-				f.dir, name, f.name+manifestSuffix)
+			return DamageError{fmt.Errorf("%s holds %s but no %s: put the manifest back, or move the files away to start without them",
+				f.dir, name, f.name+manifestSuffix)}
 		}
 	}
 	return nil

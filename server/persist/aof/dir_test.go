@@ -338,3 +338,30 @@ func TestDirectoryOfAnotherUser(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// A crash during Clear leaves the whole AOF or none, and a rewrite can follow.
+func TestCrashDuringClear(t *testing.T) {
+	for seed := range uint64(300) {
+		r := rand.New(rand.NewPCG(seed, 1))
+		disk := frail.New("/data")
+		w, err := start(t, disk)
+		if err = errors.Join(err, w.runRandomOps(r, 10), w.rewrite(), w.write(), w.sync()); err != nil {
+			t.Fatal(err)
+		}
+		want, callsLeft := w.last, r.IntN(12)
+		disk.Fail = func(int, string, string) error {
+			if callsLeft--; callsLeft < 0 {
+				return syscall.EIO
+			}
+			return nil
+		}
+		cleared := w.aofDir.Clear() == nil
+		w, err = start(t, disk.CutPower(r))
+		if err != nil || (w.last != 0 && (cleared || w.last != want)) {
+			t.Fatalf("seed %d: %v; %+v, want 0 or %d", seed, err, w, want)
+		}
+		if err := w.rewrite(); err != nil {
+			t.Fatalf("seed %d: %v", seed, err)
+		}
+	}
+}

@@ -49,6 +49,11 @@ func (e *ManifestError) Error() string {
 	return fmt.Sprintf("line %d: %s: %.200q", e.Line, e.Reason, e.Text)
 }
 
+// UnknownType reports whether the line is well-formed, and has a file type that a newer version may know.
+func (e *ManifestError) UnknownType() bool {
+	return e.Says == msgType && !strings.ContainsFunc(e.Text, func(r rune) bool { return r < ' ' || r > '~' })
+}
+
 // RedisLines returns the lines that Redis logs for this error, which operators search for.
 func (e *ManifestError) RedisLines() []string {
 	lines := []string{"*** FATAL AOF MANIFEST FILE ERROR ***"}

@@ -124,3 +124,37 @@ func (f *Folder) nextManifest(log Entry) Manifest {
 	m.Increments = []Entry{log}
 	return m
 }
+
+// Clear deletes the AOF, unless another process has changed its files. No rewrite may be in progress. A crash leaves
+// either all files or an empty AOF, as during the first [Folder.Publish], and no step needs free space.
+func (f *Folder) Clear() error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.closed || f.unsaved || !f.ownsFiles() {
+		return errors.New("its files are not as this server has left them")
+	}
+	for _, e := range f.manifest.History {
+		if err := f.disk.Remove(f.Path(e.Name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+	}
+	staged, files := f.Path(tempPrefix+f.name+manifestSuffix), f.manifest.Files()
+	if err := f.disk.Rename(f.Path(f.name+manifestSuffix), staged); err != nil {
+		return err
+	}
+	if err := f.disk.SyncDir(f.dir); err != nil {
+		return err
+	}
+	x := &f.expected
+	f.manifest = Manifest{}
+	x.manifest, x.sealed, x.tail, x.inherited = nil, nil, nil, true
+	for _, e := range files {
+		if err := f.disk.Remove(f.Path(e.Name)); err != nil {
+			return err
+		}
+	}
+	if err := f.disk.SyncDir(f.dir); err != nil {
+		return err
+	}
+	return f.disk.Remove(staged)
+}

@@ -31,6 +31,14 @@ func (e *Error) Error() string {
 	return fmt.Sprintf("%s: at offset %d: %s", e.File, e.Offset, e.Reason)
 }
 
+// DamageError marks an error as proof that a file of the AOF is missing, truncated or malformed.
+type DamageError struct{ Err error }
+
+func (e DamageError) Error() string { return e.Err.Error() }
+
+// Unwrap returns the marked error.
+func (e DamageError) Unwrap() error { return e.Err }
+
 // Command is an AOF entry: a command or an annotation (a line that starts with '#').
 type Command struct {
 	Args   [][]byte // valid until the next call to Next; nil for an annotation

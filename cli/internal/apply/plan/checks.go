@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/vedette-ha/vedette/cli/internal/deployfile"
@@ -23,6 +22,10 @@ func (p *planner) checkDirectory() {
 	const advice = "Use the current copy. If that is lost, add --accept-outdated"
 	own := p.s.Record.Stamp
 	for _, name := range slices.Sorted(maps.Keys(p.s.Hosts)) {
+		if h := p.s.Hosts[name]; h.Copy > p.s.Copy.Number && len(p.s.Record.Operators) > 0 {
+			p.refuse("another run has stored a newer copy of the deployment directory on %s; run the command again", name)
+			return
+		}
 		if stamp := p.s.Hosts[name].Stamp; stamp.Supersedes(own) {
 			p.refuse("%s is an outdated copy: %s was last changed by %s. %s", p.s.Path, name, stamp.By, advice)
 			return
@@ -107,6 +110,12 @@ func (p *planner) checkFile() {
 			}
 		}
 	}
+	for _, set := range f.Sets() {
+		p.judgeRetention(set)
+	}
+	if p.g.NewBackupKey && !slices.ContainsFunc(f.Sets(), func(set deployfile.Set) bool { return set.Backup != nil && set.Backup.Encrypted }) {
+		p.refuse("no set has an encrypted backup, so there is no key to replace")
+	}
 	if p.s.Unused() {
 		return
 	}
@@ -133,8 +142,7 @@ func (p *planner) checkFile() {
 			p.s.Path, human.List(old.HostNames()))
 	}
 	for _, set := range f.Sets() {
-		if existing, exists := old.Set(set.Name); exists {
-			p.checkRetention(deployfile.SetOf(bundle.Set{Backup: existing.Backup}).Backup, set.Backup)
+		if _, exists := old.Set(set.Name); exists {
 			p.checkPreference(set)
 		}
 	}
@@ -151,23 +159,12 @@ func (p *planner) checkPreference(set deployfile.Set) {
 	}
 }
 
-// checkRetention keeps a deleted line from deleting backups.
-func (p *planner) checkRetention(before, after *deployfile.Backup) {
-	if before == nil || after == nil || before.To != after.To || p.g.Force {
-		return
-	}
-	for _, name := range slices.Sorted(maps.Keys(before.Options)) {
-		if strings.HasPrefix(name, "keep") && after.Options[name] == "" {
-			p.refuse("without %s: %s, existing backups may be deleted; restore that line, or add --force", name, before.Options[name])
-		}
-	}
-}
-
 // Limits of the checks; see docs/how-to/prepare-hosts.md.
 const (
-	maxSkew   = 2 * time.Second // vedette status reports more
-	slowFsync = 20 * time.Millisecond
-	maxFsync  = 500 * time.Millisecond // the default ack-patience-milliseconds
+	maxSkew    = 2 * time.Second // vedette status reports more
+	slowFsync  = 20 * time.Millisecond
+	minSystemd = 239                    // it introduced the set @system-service, without which the units allow no system call
+	maxFsync   = 500 * time.Millisecond // the default ack-patience-milliseconds
 	// overhead is the memory and disk space that a member needs besides its data.
 	overhead = 384 << 20
 )
@@ -188,12 +185,13 @@ func (p *planner) checkHosts() {
 				p.note("%s: %s.", on.Name, problem)
 			}
 		}
+		p.checkDataLink(on, &h)
 		switch port := h.Units[service.Proxy].Port; {
 		case !h.Systemd:
 			p.refuse("%s does not run systemd; give it ssh: false, and install its bundle with --start-command", on.Name)
 		case on.Role == Member && isNew && h.HasData:
 			p.refuse("%s has files in %s or %s that are not of this deployment; move them away", on.Name, bundle.ServerDir, bundle.SentinelDir)
-		case on.Role == Member && isNew && p.staysOlder(on) && p.s.Spec.Revision == reference.Revision():
+		case on.Role == Member && isNew && p.staysOlder(on) && p.spec.Revision == reference.Revision():
 			p.refuse("%s would run Vedette %s, which does not start with the configuration of %s; name a current package or binary in the file", on.Name, p.nextVersion(on), p.g.Version)
 		case on.Role == Proxy && port != 0 && on.Port != 0 && port != on.Port:
 			p.refuse("the proxy of %s has port %d, which applications use; to change it, remove the host, apply, and add it again", on.Name, port)
@@ -232,11 +230,12 @@ func (p *planner) problems(on Placement, h *Host) (list []string) {
 		other := p.s.Hosts[member.Name]
 		failsIf(h.Unreachable[member.Name] != "" && (other.Machine != "" || other.Responding > 0), "it cannot connect to %s, %s", member.Name, h.Unreachable[member.Name])
 	}
+	failsIf(h.SystemdVersion > 0 && h.SystemdVersion < minSystemd, "it runs systemd %d, and the units need %d or later", h.SystemdVersion, minSystemd)
 	failsIf(on.Role != Proxy && h.Skew.Abs() >= maxSkew, "its clock differs from this machine's by %v; run an NTP client on both", h.Skew.Abs().Round(time.Second))
 	if on.Role != Member {
 		return list
 	}
-	failsIf(h.Filtered != "", "this machine cannot connect to %s; apply needs the ports %d and %d", h.Filtered, p.spec.Ports.Server, p.spec.Ports.Sentinel)
+	failsIf(h.Filtered != "", "this machine cannot connect to %s; apply needs the ports %d and %d, or an sshd that forwards them", h.Filtered, p.spec.Ports.Server, p.spec.Ports.Sentinel)
 	failsIf(h.Fsync >= maxFsync, "fsync takes %v, and every write waits for it", h.Fsync.Round(time.Millisecond))
 	if h.Fsync >= slowFsync && h.Fsync < maxFsync {
 		p.note("%s: fsync takes %v, and every write waits for it.", on.Name, h.Fsync.Round(time.Millisecond))

@@ -68,20 +68,22 @@ func (p *planner) startMembers() {
 		case h.Err != "" && (p.s.Unused() || !slices.Contains(p.s.Spec.HostNames(), on.Name)):
 			p.refuse("%s: %s", on.Name, h.Err)
 		case h.Err != "":
-			p.add(Step{Action: Check, On: on}, "check %s", on.describe())
+			p.add(Step{Action: Check, On: on}, on.describe())
+		case p.isOutsider(on) && !p.isRelied(on):
+			p.rejoin(on, "")
 		case on.Manual && responds, p.inService(on), p.s.FormerName(on.Name) != "":
 		case !h.Configured:
 			if p.install(on, p.awaitedMaster(on)); p.s.Seeded && p.s.Live == nil {
 				p.note("The hosts start with the data of the last vedette init --rebuild. If the deployment has served writes since, run that again first.")
 			}
-		case p.s.Live != nil && p.s.Live.Formed && !p.isListed(on.Name) && !p.hasUnit(on, isRunning):
-			p.rejoin(on, "")
 		case p.lacksOnlyNewServers(on):
-			p.add(Step{Action: Start, On: on}, "install and start the new data servers")
+			p.add(Step{Action: Start, On: on, variant: newServers})
 			p.current = append(p.current, on)
 		default:
-			p.deliver(Step{On: on})
-			p.add(Step{Action: Start, On: on}, "enable and start %s", on.describe())
+			if h.Binary == "" || !p.awaitsDowngrade() {
+				p.deliver(Step{On: on})
+			}
+			p.add(Step{Action: Start, On: on}, on.describe())
 			p.started, p.current = append(p.started, on), append(p.current, on)
 		}
 		if (h.Err != "" || on.Manual) && !responds {
@@ -105,14 +107,14 @@ func (p *planner) awaitedMaster(joining Placement) string {
 
 func (p *planner) install(on Placement, blocked string) {
 	p.deliver(Step{On: on, Blocked: blocked})
-	p.add(Step{Action: Install, On: on, Blocked: blocked}, "install and start %s", on.describe())
+	if p.needsRelocation(on) {
+		p.relocate(Step{On: on, Blocked: blocked})
+	}
+	p.add(Step{Action: Install, On: on, Blocked: blocked}, on.describe())
+	if on.Role == Member {
+		p.installed = append(p.installed, on.Name)
+	}
 	p.started, p.current = append(p.started, on), append(p.current, on)
-}
-
-// rejoin installs a former member, whose configuration has an outdated address, master or password.
-func (p *planner) rejoin(on Placement, blocked string) {
-	p.add(Step{Action: Reset, On: on, Blocked: blocked}, "set its former configuration aside, to join as a new member")
-	p.install(on, blocked)
 }
 
 // refresh installs the current bundle where an outdated one is.
@@ -127,8 +129,9 @@ func (p *planner) refresh(list []Placement, blocked string) {
 			serial = h.Serial
 		}
 		moves := on.Role == Member && p.s.FormerName(on.Name) != "" && !on.In(p.started)
+		moves = moves || (on.Role == Member && p.isOutsider(on))
 		if serial < required && !on.In(p.current) && h.Err == "" && !moves && (!on.Manual || on.Role == Member) {
-			p.add(Step{Action: Refresh, On: on, Blocked: blocked}, "install the new bundle for %s", on.describe())
+			p.add(Step{Action: Refresh, On: on, Blocked: blocked}, on.describe())
 			p.current = append(p.current, on)
 		}
 	}
@@ -139,7 +142,7 @@ func (p *planner) refresh(list []Placement, blocked string) {
 func (p *planner) removeMembers() {
 	if quorum := p.record.Quorum; quorum > 0 {
 		values := map[desired.Item]string{{Kind: desired.KindSetting, Name: "quorum"}: strconv.Itoa(quorum)}
-		p.add(Step{Action: SetQuorum, Values: values, Blocked: p.incomplete}, "set the quorum to %d", quorum)
+		p.add(Step{Action: SetQuorum, Values: values, Blocked: p.incomplete}, quorum)
 	}
 	list := membersOf(p.leaving)
 	for _, on := range p.members() {
@@ -171,7 +174,7 @@ func (p *planner) removeMembers() {
 			p.stopMember(on, old)
 		}
 		if old.In(p.leaving) {
-			p.add(Step{Action: Forget, On: old, Blocked: p.incomplete}, "make the sentinels forget it")
+			p.add(Step{Action: Forget, On: old, Blocked: p.incomplete})
 		}
 		if on.Name != old.Name {
 			p.rejoin(on, p.incomplete)
@@ -207,11 +210,12 @@ func (p *planner) stopMember(on, old Placement) {
 	moves := on.Name != old.Name
 	switch {
 	case moves && p.hasUnit(on, func(u Unit) bool { return u.Running || u.Enabled }):
-		step.Action = Stop
-		p.add(step, "stop %s, whose address was %s", on.describe(), old.Name)
+		step.Action, step.variant = Stop, oldAddress
+		p.add(step, on.describe(), old.Name)
 	case moves:
 	case responding > 0 || p.hasUnit(on, anyUnit) && p.s.FormerName(on.Name) == "":
-		if p.add(step, "uninstall %s; the data stays on the host", on.describe()); p.lastIsBlocked() {
+		p.add(step, on.describe())
+		if p.lastIsBlocked() {
 			p.incomplete = cmp.Or(p.incomplete, on.Name+" is still running")
 		}
 		p.note("%s keeps valid credentials. Erase it, or replace them with --rotate.", on.Name)
@@ -222,7 +226,7 @@ func (p *planner) stopMember(on, old Placement) {
 
 func (p *planner) failOver(on Placement, address string) {
 	if p.masters[address] {
-		p.add(Step{Action: FailOver, On: on, Instances: p.spec.Instances(), Vacates: address}, "hand the master's role to a replica, without loss")
+		p.add(Step{Action: FailOver, On: on, Instances: p.spec.Instances(), Vacates: address})
 		p.masters[address], p.record.Uneven = false, true
 	}
 }
@@ -231,13 +235,13 @@ func (p *planner) failOver(on Placement, address string) {
 func (p *planner) clients() {
 	for _, on := range p.leaving {
 		h := p.s.Hosts[on.Name]
-		renamed := slices.ContainsFunc(p.wanted, func(w Placement) bool { return w.Role == on.Role && p.s.Hosts[w.Name].Machine == h.Machine })
+		isRenamed := slices.ContainsFunc(p.wanted, func(w Placement) bool { return w.Role == on.Role && p.s.Hosts[w.Name].Machine == h.Machine })
 		switch {
 		case on.Role == Member:
 		case h.Err != "" || on.Manual:
-			p.add(Step{Action: Forget, On: on}, "forget %s, which cannot be reached; if the host still exists, run vedette uninstall there", on.describe())
-		case renamed || h.Bundles[on.Role].Name == "":
-			p.add(Step{Action: Forget, On: on}, "forget this name for %s", on.describe())
+			p.add(Step{Action: Forget, On: on, variant: lostClient}, on.describe())
+		case isRenamed || h.Bundles[on.Role].Name == "":
+			p.add(Step{Action: Forget, On: on, variant: renamed}, on.describe())
 		default:
 			p.uninstallClient(on, p.awaitedSuccessor(on))
 		}
@@ -246,13 +250,28 @@ func (p *planner) clients() {
 		switch {
 		case on.Role == Member, on.Manual:
 		case p.s.Hosts[on.Name].Err != "":
-			p.add(Step{Action: Check, On: on}, "check %s", on.describe())
+			p.add(Step{Action: Check, On: on}, on.describe())
 		case !p.inService(on):
 			p.install(on, "")
+			p.rebind(on)
 		default:
 			p.restartClient(on)
 			p.refresh([]Placement{on}, "")
+			p.rebind(on)
 		}
+	}
+}
+
+// rebind plans the addresses of a local proxy for containers.
+func (p *planner) rebind(on Placement) {
+	switch has := p.s.Hosts[on.Name].Units[string(on.Role)].Containers; {
+	case on.Containers != "" && IsOlder(p.nextVersion(on), firstWithContainers):
+		p.refuse("%s would run Vedette %s, which lacks container-address", on.Name, p.nextVersion(on))
+	case on.Containers == has:
+	case on.Containers == "":
+		p.add(Step{Action: Rebind, On: on, variant: ending}, has)
+	default:
+		p.add(Step{Action: Rebind, On: on}, on.Containers)
 	}
 }
 
@@ -267,7 +286,7 @@ func (p *planner) awaitedSuccessor(leaving Placement) string {
 }
 
 func (p *planner) uninstallClient(on Placement, blocked string) {
-	p.add(Step{Action: Uninstall, On: on, Blocked: blocked}, "uninstall %s; %s", on.describe(), map[Role]string{Proxy: "applications there lose their connections", Backup: "the backups stay"}[on.Role.Kind()])
+	p.add(Step{Action: Uninstall, On: on, Blocked: blocked, variant: ofClient}, on.describe(), map[Role]string{Proxy: "applications there lose their connections", Backup: "the backups stay"}[on.Role.Kind()])
 }
 
 // uninstallAll stops the sentinels before any data server, so that no failover changes the data that stays.
@@ -288,14 +307,14 @@ func (p *planner) uninstallAll() {
 	}
 	for _, on := range members {
 		if p.s.Hosts[on.Name].Units[service.Sentinel].Running {
-			p.add(Step{Action: Stop, On: on, Process: service.Sentinel}, "stop the sentinel")
+			p.add(Step{Action: Stop, On: on, Process: service.Sentinel}, "the sentinel")
 		}
 	}
 	for _, on := range members {
-		p.add(Step{Action: Uninstall, On: on}, "uninstall %s%s", on.describe(), map[bool]string{true: ", and DELETE THE DATA", false: "; the data stays on the host"}[p.g.Purge])
+		p.add(Step{Action: Uninstall, On: on, variant: purging.when(p.g.Purge)}, on.describe())
 	}
 	if p.g.Purge && (p.s.hasRun() || p.record.Formed) && !slices.ContainsFunc(p.Steps, func(s Step) bool { return s.Blocked != "" }) {
-		p.add(Step{Action: Clear}, "record in %s that the data is gone, so that the next apply is a first installation", p.s.Path)
+		p.add(Step{Action: Clear}, p.s.Path)
 		for _, set := range p.s.Spec.Sets() {
 			if b := set.Backup; b != nil {
 				p.note("To keep the backups in %s out of a new installation's retention, give that another location.", b.Location)

@@ -2,6 +2,7 @@ package plan
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 
 	"github.com/vedette-ha/vedette/cli/internal/deployfile"
@@ -12,7 +13,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/text/human"
 )
 
-// This file divides the memory of the smallest data host. A maxmemory that the operator has chosen is reserved,
+// This file divides the memory and the disk of the smallest data host. A maxmemory that the operator has chosen is reserved,
 // for each shard. The other sets get equal shares of the rest.
 
 const (
@@ -34,6 +35,9 @@ func (p *planner) chosenLimit(set deployfile.Set) (limit int64, chosen bool) {
 	initial, live := p.spec.Only(installed).Reference(p.spec.Revision, nil).ExtraServerSetting(item.Name), p.s.liveSet(set.Name)
 	if seed := p.spec.Restored[set.Name]; seed != nil {
 		initial = cmp.Or(seed.Maxmemory, initial)
+	}
+	if p.reverts(set, item) {
+		return 0, !p.spec.SharesMemory()
 	}
 	chosen = set.Settings[item.Name]+initial != "" || slices.Contains(live.Chosen, item) || !p.spec.SharesMemory()
 	return parseSize(cmp.Or(set.Settings[item.Name], live.Values[item], initial)), chosen
@@ -69,32 +73,89 @@ func (p *planner) share() (bytes int64, known bool) {
 	return (total - p.reserved()) / max(sharing, 1), smallest > 0
 }
 
-// limitMemory plans either the limits that rise or the others.
-func (p *planner) limitMemory(rising bool) {
-	share, known := p.share()
-	// A deployment that does not grow may need this plan for something else.
-	object := func(format string, args ...any) { p.note("The "+format+".", args...) }
-	if len(p.spec.Instances()) > len(p.s.Spec.Instances()) || p.s.Unused() {
-		object = func(format string, args ...any) { p.refuse("the "+format, args...) }
+// diskShare returns the dataset for which the smallest disk has room, for each set without a chosen limit. It is 0 if
+// no host has reported its disk.
+func (p *planner) diskShare() int64 {
+	var smallest, sharing int64
+	for _, on := range p.members() {
+		if h := p.s.Hosts[on.Name]; h.Disk > 0 && !on.Witness {
+			smallest = min(cmp.Or(smallest, h.Disk), h.Disk)
+		}
+	}
+	if smallest == 0 {
+		return 0
 	}
 	for _, set := range p.g.File.Sets() {
+		_, chosen := p.chosenLimit(set)
+		sharing += int64(bit.Of(!chosen))
+	}
+	return max((info.DatasetLimit(smallest, true, false)-p.reserved())/max(sharing, 1), 1)
+}
+
+// fitDisk lowers the limit of a set's servers to their share of the disk, but not below one that they have, or
+// below their data.
+func (p *planner) fitDisk(set deployfile.Set, limit int64) int64 {
+	share := p.diskShare()
+	if share == 0 {
+		return limit
+	}
+	fitting := max(share/int64(max(set.Shards, 1))>>20<<20, minShare)
+	var existing, used int64
+	for _, i := range p.instancesOf(set.Name) {
+		r := p.s.replicaSet(i)
+		existing, used = slices.Max(append([]int64{existing}, r.Limits...)), max(used, r.Memory)
+	}
+	if existing == 0 && used > fitting {
+		return limit
+	}
+	return min(limit, max(fitting, existing))
+}
+
+// derivedLimit returns the maxmemory of each server of a set that has no chosen one, and the resource that sets it.
+func (p *planner) derivedLimit(set deployfile.Set) (limit int64, resource string, known bool) {
+	share, known := p.share()
+	byMemory := share / int64(max(set.Shards, 1)) >> 20 << 20
+	if limit = p.fitDisk(set, byMemory); limit < byMemory {
+		return limit, "disk", known
+	}
+	return limit, "memory", known
+}
+
+// limitMemory plans either the limits that rise or the others.
+func (p *planner) limitMemory(rising bool) {
+	share, _ := p.share()
+	// A deployment that does not grow may need this plan for something else.
+	grows := len(p.spec.Instances()) > len(p.s.Spec.Instances()) || p.s.Unused()
+	for _, set := range p.g.File.Sets() {
+		limit, resource, known := p.derivedLimit(set)
 		if _, chosen := p.chosenLimit(set); chosen || !known {
 			continue
 		}
-		limit := share / int64(max(set.Shards, 1)) >> 20 << 20
 		used, low, high := p.compareLimits(set.Name, limit)
+		loss, exceeded := p.memoryLoss(set), !rising && used > share-share/tolerance
+		excess := fmt.Sprintf("set %s uses %s, but its share of the memory is %s", set.Name, human.Size(used), human.Size(share))
 		switch {
 		case rising != (low && !high) || !low && !high:
+		case limit < minShare && (grows || p.reverts(set, setting("maxmemory"))):
+			p.refuse("the hosts have no memory left for the set %s; lower the maxmemory of another set, or give it one", set.Name)
 		case limit < minShare:
-			object("hosts have no memory left for the set %s; lower the maxmemory of another set, or give it one", set.Name)
-		case !rising && used > share-share/tolerance && !p.g.MayHarm():
-			object("set %s uses %s, but its share of the memory is %s; give the sets a maxmemory, or add --force to evict its keys or stop its writes%s",
-				set.Name, human.Size(used), human.Size(share), p.g.ForceHint())
+			p.note("The hosts have no memory left for the set %s; lower the maxmemory of another set, or give it one.", set.Name)
+		case p.reverts(set, setting("maxmemory")): // that is an edit of its setting
+		case exceeded && !grows && !p.g.Accepts(loss, set.Name):
+			p.note("The %s; give the sets a maxmemory, or add --accept %s.", excess, loss.Of(set.Name))
 		default:
-			p.add(Step{Action: Limit, Set: set.Name, Instances: p.instancesOf(set.Name), Bytes: limit, Blocked: p.incomplete},
-				"limit each server of %s to %s, its share of the memory (maxmemory)", set.Name, human.Size(limit))
+			if exceeded {
+				p.cause(loss, set.Name, "evicts keys or stops writes: the %s; to avoid that, give the sets a maxmemory", excess)
+			}
+			p.add(Step{Action: Limit, Set: set.Name, Instances: p.instancesOf(set.Name), Bytes: limit, Blocked: p.incomplete}, set.Name, human.Size(limit), resource)
 		}
 	}
+}
+
+// memoryLoss returns what a set suffers above its maxmemory.
+func (p *planner) memoryLoss(set deployfile.Set) Loss {
+	policy := setting("maxmemory-policy")
+	return Loss(desired.MemoryHarm(cmp.Or(set.Settings[policy.Name], p.s.liveSet(set.Name).Values[policy], p.freshValue(set, policy))))
 }
 
 // compareLimits returns the memory that a set uses on a host, and whether a server has less or more than limit.

@@ -1,5 +1,5 @@
 // Package plan decides what `vedette apply` does. [Make] turns a goal and one observation into ordered steps.
-// It performs no I/O and reads no clock.
+// It performs no I/O and reads no clock. actions.go has a row for each kind of step.
 //
 // A plan is never stored. The executor runs its first step, observes again and asks for a new one, so resuming
 // is the same as starting. Invariant: after any step, and after any part of one, the next plan leads to the goal.
@@ -11,48 +11,9 @@ import (
 	"strings"
 
 	"github.com/vedette-ha/vedette/cli/internal/deployfile"
+	"github.com/vedette-ha/vedette/cli/internal/operators"
 	"github.com/vedette-ha/vedette/internal/desired"
 	"github.com/vedette-ha/vedette/internal/reference/bundle"
-)
-
-// Action is the kind of a step. The names appear in JSON output.
-type Action string
-
-// The actions.
-const (
-	Save      Action = "save"      // write the directory and its bundles; see [Target]
-	Check     Action = "check"     // stands for what a host that cannot be reached may need; always blocked
-	Deliver   Action = "deliver"   // replace the binary or the package, which restarts nothing
-	Install   Action = "install"   // install a bundle, and wait until the host is in service
-	Start     Action = "start"     // start a member again, without waiting for the others
-	Refresh   Action = "refresh"   // give running processes the current bundle
-	FailOver  Action = "failover"  // move the master away
-	Restart   Action = "restart"   // one process
-	Rezone    Action = "rezone"    // restarts the sentinel
-	Stop      Action = "stop"      // one process, or all of a member
-	Reset     Action = "reset"     // set a stopped member's configuration aside, so that it joins as a new one
-	Uninstall Action = "uninstall" // one role
-	Forget    Action = "forget"    // drop a removed role from the sentinels and the record
-	SetQuorum Action = "quorum"
-	Update    Action = "update"    // to the current revision of the reference deployment
-	Configure Action = "configure" // settings, or one user
-	Release   Action = "release"   // drop a setting or a user from the record
-	Clear     Action = "clear"     // make the directory of a purged deployment that of a new one
-
-	Form      Action = "form"      // bring a new instance into service, without slots if it is a further shard
-	Join      Action = "join"      // make cluster nodes replicas in their shard
-	Reshard   Action = "reshard"   // distribute a set's slots over the file's number of shards
-	Adopt     Action = "adopt"     // complete the rebuild of a set
-	Limit     Action = "limit"     // give a set its share of the memory
-	Withdraw  Action = "withdraw"  // commit to the removal of instances; see [bundle.Spec.Withdraw]
-	Unmonitor Action = "unmonitor" // remove them from the sentinels
-	Drop      Action = "drop"      // forget them, once no host runs them
-	Spread    Action = "spread"    // even out the masters
-
-	BeginRotation   Action = "begin-rotation"
-	ReissueClients  Action = "reissue-clients"
-	AdvanceRotation Action = "advance-rotation"
-	EndRotation     Action = "end-rotation"
 )
 
 // Step is one action. It contains no secret.
@@ -72,14 +33,20 @@ type Step struct {
 	Prefix    string                  `json:"-"` // of the keys in [Record.Values] that the step concerns
 	Instances []bundle.Instance       `json:"-"`
 	Bytes     int64                   `json:"-"` // for Limit
+	Port      int                     `json:"-"` // for Expose
+	Operators []operators.Key         `json:"-"` // for Share
+
+	variant variant
+	reverts []desired.Item // those of Values whose lines are deleted
+	serial  int            // of the bundles when the step begins
 }
 
 func (s Step) String() string { return strings.TrimPrefix(s.Host+": "+s.Text, ": ") }
 
 // NeedsMaster reports whether the step can be planned and run only while the master is known.
 func (s Step) NeedsMaster() bool {
-	return s.Vacates != "" || s.Action == Install && s.On.Role != Member ||
-		!slices.Contains([]Action{Save, Deliver, Install, Start, Refresh, Stop, Uninstall, Clear}, s.Action)
+	needs := s.Action.Row().needs
+	return s.Vacates != "" || needs&master != 0 || (needs&masterForClients != 0 && s.On.Role != Member)
 }
 
 // Plan is the way from an observation to the goal.
@@ -87,15 +54,17 @@ type Plan struct {
 	Steps []Step
 	// Refusals say why no step may run.
 	Refusals []string
-	// Down means that no master is known, and that no step would change that.
-	Down  bool
+	// Effects need consent, without which no step may run either.
+	Effects []Effect
+	// Down, if set, means that no master is known, and that no step would change that. It says what to do.
+	Down  string
 	Drift []Drift
 	Notes []string
 }
 
 // Next returns the step to run, or nil.
 func (p *Plan) Next() *Step {
-	if i := slices.IndexFunc(p.Steps, func(s Step) bool { return s.Blocked == "" }); i >= 0 && len(p.Refusals) == 0 && !p.Down {
+	if i := slices.IndexFunc(p.Steps, func(s Step) bool { return s.Blocked == "" }); i >= 0 && len(p.Refusals)+len(p.Unaccepted()) == 0 && p.Down == "" {
 		return &p.Steps[i]
 	}
 	return nil
@@ -114,6 +83,8 @@ type planner struct {
 	delivered       map[string]bool // by machine
 	current         []Placement     // they have the latest bundle
 	started         []Placement
+	installed       []string // the members that start from the current bundle
+	downgraded      bool
 	// incomplete says which member is out of service. It blocks the steps that need all of them.
 	incomplete string
 }
@@ -144,33 +115,41 @@ func Make(g *Goal, s *State) Plan {
 	if !p.checkSets() {
 		return p.Plan
 	}
+	p.changeOperators()
 	p.save(changes)
 	p.startMembers()
-	p.Down = s.Live == nil && !p.revives()
+	if s.Live == nil && !p.revives() {
+		p.Down = p.diagnoseOutage()
+	}
 	p.refreshMembers()
 	p.joinShards()
 	p.setValues(true)
 	p.removeMembers()
+	p.renewOutsiders()
+	p.downgrade()
 	p.restartMembers()
 	p.update()
 	p.changeSets()
 	p.configure()
+	p.expose()
 	p.spread()
 	p.clients()
 	p.rotate()
+	p.shareChanges()
 	p.checkHosts()
 	p.describeRest()
 	return p.Plan
 }
 
-// add appends a step. One that needs ssh is blocked without it.
-func (p *planner) add(step Step, format string, args ...any) {
-	step.Host, step.Text = step.On.Name, fmt.Sprintf(format, args...)
+// add appends a step, with the arguments of its text. It is blocked if it lacks what it needs.
+func (p *planner) add(step Step, args ...any) {
+	row := step.Action.Row()
+	step.Host, step.Text = step.On.Name, fmt.Sprintf(row.texts[step.variant], args...)
 	switch {
 	case step.Blocked != "":
 	case step.Vacates != "" && p.incomplete != "", step.NeedsMaster() && p.s.Live == nil && p.incomplete != "":
 		step.Blocked = p.incomplete
-	case step.Action == Forget:
+	case row.needs&ssh == 0:
 	case step.On.Manual:
 		step.Blocked = "it has no ssh; " + p.byHand(step)
 	default:
@@ -208,11 +187,11 @@ func (p *planner) refuse(format string, args ...any) {
 func (p *planner) save(changes []string) {
 	switch {
 	case p.s.New:
-		p.add(Step{Action: Save}, "create %s, with a new CA and new passwords", p.s.Path)
+		p.add(Step{Action: Save, variant: newDirectory}, p.s.Path)
 	case len(changes) > 0 && p.s.Seeded && p.s.Live == nil:
 		p.refuse("%s holds the bundles of a rebuild, which must be installed first; until then, undo this in the file: %s", p.s.Path, strings.Join(changes, "; "))
 	case len(changes) > 0:
-		p.add(Step{Action: Save}, "write new bundles: %s", strings.Join(changes, "; "))
+		p.add(Step{Action: Save}, strings.Join(changes, "; "))
 	}
 }
 

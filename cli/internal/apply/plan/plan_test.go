@@ -55,6 +55,10 @@ func scenarios() []scenario {
 		w.values[w.chosen[0]], w.values[w.chosen[1]] = "2gb", "60"
 		delete(w.values, desired.Item{Kind: desired.KindUser, Name: "reports"})
 	}
+	persists := func(w *world, _ *Goal) {
+		w.values[desired.Item{Kind: desired.KindSetting, Name: "appendonly"}] = "yes"
+		w.values[desired.Item{Kind: desired.KindSetting, Name: "save"}] = ""
+	}
 	return append([]scenario{
 		{"install", "", "", nil},
 		{"install with a witness", ", db3]", "]\nwitnesses: [db3]", nil},
@@ -94,6 +98,9 @@ func scenarios() []scenario {
 		{"delete lines", example[strings.Index(example, "appl"):], "", nil},
 		{"delete the retention", "", "", func(w *world, _ *Goal) { w.spec.Backup.Options = []string{"--keep=30d"} }},
 		{"change settings", "4gb", "3gb, down-after-milliseconds: 3000", nil},
+		{"end persistence", "4gb", "4gb, appendonly: no", persists},
+		{"end persistence with consent", "4gb", "4gb, appendonly: no", func(w *world, g *Goal) { persists(w, g); g.Force = true }},
+		{"replace the AOF with save points", "4gb", "4gb, appendonly: no, save: 60 1", persists},
 		{"drift", "", "", drift},
 		{"drift and an edit", "4gb", "3gb", drift},
 		{"drift overwritten", "", "", func(w *world, g *Goal) { drift(w, g); g.Overwrite = true }},
@@ -105,7 +112,7 @@ func scenarios() []scenario {
 		{"uninstall", "", "", func(_ *world, g *Goal) { g.Uninstall = true }},
 		{"purge", "", "", func(_ *world, g *Goal) { g.Uninstall, g.Purge = true, true }},
 		{"after uninstall", "", "", func(w *world, g *Goal) { w.run(&Goal{File: g.File, Uninstall: true}, nil); w.formed = false }},
-	}, setScenarios()...)
+	}, slices.Concat(setScenarios(), historyScenarios())...)
 }
 
 func (c *scenario) start(t *testing.T) (*world, *Goal) {
@@ -127,12 +134,22 @@ func TestGoldenPlans(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			w, g := c.start(t)
 			p := Make(g, w.observe(g))
-			if fmt.Fprintf(&out, "\n# %s\n", c.name); len(p.Refusals) > 0 || p.Down {
-				fmt.Fprintf(&out, "refused (no master: %v)\n", p.Down)
+			fmt.Fprintf(&out, "\n# %s\n", c.name)
+			if len(p.Refusals) > 0 || p.Down != "" {
+				fmt.Fprintf(&out, "refused (no master: %v)\n", p.Down != "")
 				p.Steps, p.Notes = nil, p.Refusals
+				if len(p.Refusals) == 0 {
+					p.Notes = []string{p.Down}
+				}
 			}
 			for _, step := range p.Steps {
 				fmt.Fprintln(&out, strings.TrimSuffix(fmt.Sprintf("%-16s %v; BLOCKED: %s", step.Action, step, step.Blocked), "; BLOCKED: "))
+			}
+			for _, effect := range p.Effects {
+				fmt.Fprintf(&out, "  %s (accepted: %v): %s\n", effect.ID, effect.Accepted, effect.Text)
+			}
+			if len(p.Unaccepted()) > 0 {
+				p.Steps = nil
 			}
 			for _, d := range p.Drift {
 				fmt.Fprintln(&out, "  drift:", d)

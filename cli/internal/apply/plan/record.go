@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/cli/internal/deployfile"
+	"github.com/vedette-ha/vedette/cli/internal/operators"
 	"github.com/vedette-ha/vedette/internal/desired"
 	"github.com/vedette-ha/vedette/internal/reference/bundle"
 )
@@ -38,6 +39,13 @@ type Record struct {
 	Rezone []string `json:"rezone,omitempty"`
 	Quorum int      `json:"quorum,omitempty"`
 	Uneven bool     `json:"uneven,omitempty"` // apply has moved masters or changed hosts, and has yet to spread the masters
+	// Returning lists the hosts that were members before, and have yet to lose the configuration of that time.
+	Returning []string `json:"returning,omitempty"`
+	// Downgrading means that the servers may still have settings that the revision of the bundles lacks.
+	Downgrading bool     `json:"downgrading,omitempty"`
+	Exposed     []string `json:"exposed,omitempty"` // the sets that may have a metrics port
+	// Operators lists those for whom the copies of the directory are encrypted.
+	Operators []operators.Key `json:"operators,omitempty"`
 	// Begun has the steps that must be completed although their effect may already be visible.
 	Begun []string `json:"begun,omitempty"`
 }
@@ -61,6 +69,11 @@ func (s *State) Known(f *deployfile.File) Record {
 	for _, p := range r.Placed {
 		if s.Hosts[p.Name].Err != "" && (!p.In(s.Record.Placed) || slices.Contains(s.Record.Unreached, p.Name)) {
 			r.Unreached = append(r.Unreached, p.Name)
+		}
+	}
+	for _, h := range f.Hosts {
+		if h.Manual { // the operator installs it
+			r.Returning = without(r.Returning, h.Name)
 		}
 	}
 	others := slices.Concat(s.Record.Placed, Placements(deployfile.FromSpec(&bundle.Spec{Hosts: s.Spec.Hosts})))
@@ -122,72 +135,6 @@ func (s *State) replicaSet(i bundle.Instance) (r ReplicaSet) {
 	return r
 }
 
-func begunKey(a Action, i bundle.Instance) string { return string(a) + " " + i.Monitored() }
-
-// HasBegun reports whether a step for i was interrupted.
-func (r *Record) HasBegun(a Action, i bundle.Instance) bool {
-	return slices.Contains(r.Begun, begunKey(a, i))
-}
-
-func (r *Record) forgetBegun(instances []bundle.Instance, actions ...Action) {
-	for _, i := range instances {
-		for _, a := range actions {
-			r.Begun = slices.DeleteFunc(slices.Clone(r.Begun), func(key string) bool { return key == begunKey(a, i) })
-		}
-	}
-}
-
-// Begin notes in r what must outlast an interruption of a step. serial is that of the current bundles.
-func (r *Record) Begin(step Step, serial int) {
-	switch step.Action {
-	case Form, Reshard:
-		if !r.HasBegun(step.Action, step.Instances[0]) {
-			r.Begun = append(slices.Clone(r.Begun), begunKey(step.Action, step.Instances[0]))
-		}
-		if step.Prefix != "" { // the set starts anew
-			maps.DeleteFunc(r.Values, func(key, _ string) bool { return strings.HasPrefix(key, step.Prefix) })
-		}
-	case Configure: // or a value that an interrupted run has set would pass for a change outside the file
-		for item := range step.Values {
-			delete(r.Values, step.Prefix+item.String())
-		}
-	case Drop: // it is not repeated once the description lacks the instances
-		r.forgetBegun(step.Instances, Form, Reshard)
-	case FailOver:
-		r.Uneven = r.Uneven || len(step.Instances) > 1
-	case Withdraw:
-		r.Unsaved, r.Required = true, serial+1
-	}
-}
-
-// Complete notes in r that a step has succeeded.
-func (r *Record) Complete(step Step) {
-	switch step.Action {
-	case Form, Reshard:
-		r.forgetBegun(step.Instances, Form, step.Action)
-	case Spread:
-		r.Uneven = false
-	case Save, Withdraw:
-		r.Unsaved, r.Renewing = false, false
-	case Rezone:
-		r.Rezone = slices.DeleteFunc(r.Rezone, func(name string) bool { return name == step.On.Name })
-	case SetQuorum:
-		r.Quorum = 0
-	case Configure:
-		for item, value := range step.Values {
-			r.Values[step.Prefix+item.String()] = value
-		}
-	case Release:
-		for item := range step.Values {
-			delete(r.Values, step.Prefix+item.String())
-			delete(r.Listed, step.Prefix+item.String())
-		}
-	}
-	if step.Action == Forget || step.Action == Uninstall && step.On.Role != Member {
-		r.Placed = slices.DeleteFunc(r.Placed, step.On.Is)
-	}
-}
-
 // Unused reports whether nothing suggests that the deployment has ever been installed.
 func (s *State) Unused() bool {
 	for _, h := range s.Hosts {
@@ -214,11 +161,22 @@ func Target(g *Goal, s *State) (spec bundle.Spec, r Record, changes []string) {
 		changes = changeHosts(f, s, &spec, &r)
 		r.Uneven = r.Uneven || !slices.Equal(spec.HostNames(), s.Spec.HostNames()) && len(spec.Instances()) > 1
 		changes = append(changes, addInstances(f, &spec)...)
+		changes = append(changes, followLines(f, s, &spec, &r)...)
+	}
+	changes = append(changes, g.lowerRevision(s, &spec, &r)...)
+	if s.New {
+		r.Operators = f.Operators
+	}
+	if g.NewBackupKey {
+		changes = append(changes, "a new key for later backups; the former ones stay in "+bundle.IdentityFile)
 	}
 	if backups := changeBackups(f, &spec); len(backups) > 0 {
 		changes = append(changes, backups...)
 	} else if g.NewS3Keys {
 		changes = append(changes, "new S3 keys")
+	}
+	if f.RevertsDeleted {
+		spec.ValidForDays = bundle.DefaultSpec().ValidForDays
 	}
 	spec.ValidForDays, spec.Names = cmp.Or(f.ValidForDays, spec.ValidForDays), f.Names
 	if r.Renewing || g.Renew || spec.ValidForDays != s.Spec.ValidForDays || !slices.Equal(spec.Names, s.Spec.Names) || s.renewalIsDue(f) {
@@ -281,7 +239,7 @@ func redescribe(f *deployfile.File, spec *bundle.Spec, r *Record) (changes []str
 			next.SentinelSettings = append(next.SentinelSettings, line)
 		}
 	}
-	next.SentinelSettings = next.WithWitnessDefault()
+	next.SentinelSettings = next.WithLayoutDefaults()
 	after := deployfile.FromSpec(&next)
 	same := func(a, b deployfile.Set) bool {
 		return a.Name == b.Name && a.Layout == b.Layout && maps.Equal(a.Settings, b.Settings)
@@ -304,6 +262,9 @@ func changeHosts(f *deployfile.File, s *State, spec *bundle.Spec, r *Record) (ch
 	}
 	for _, h := range f.Hosts {
 		if i := slices.Index(spec.HostNames(), h.Name); i < 0 {
+			if wasForgotten := !(Placement{Member, h}).In(s.Record.Placed); wasForgotten && !h.Manual && slices.Contains(spec.Retired, h.Name) {
+				r.Returning = append(without(r.Returning, h.Name), h.Name)
+			}
 			_, changes = spec.Add(bundle.Host{Name: h.Name, Zone: h.Zone, Witness: h.Witness}), append(changes, "add "+h.Name) // it is not a host
 		} else if spec.Hosts[i].Zone != h.Zone {
 			spec.Hosts[i].Zone, r.Rezone, changes = h.Zone, append(r.Rezone, h.Name), append(changes, fmt.Sprintf("zone %q for %s", h.Zone, h.Name))

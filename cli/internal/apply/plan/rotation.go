@@ -5,7 +5,6 @@ import (
 	"math"
 	"slices"
 
-	"github.com/vedette-ha/vedette/internal/reference"
 	"github.com/vedette-ha/vedette/internal/reference/bundle"
 )
 
@@ -48,7 +47,7 @@ func (p *planner) rotate() {
 	case r != nil && r.Kind != goal.Kind:
 		p.refuse("another rotation is in progress; continue it with: vedette apply --rotate %s", r.Kind)
 		return
-	case r == nil && p.spec.AppliedRevision != reference.Revision():
+	case r == nil && p.spec.AppliedRevision < previousRevision:
 		p.refuse("an earlier version wrote this deployment; upgrade it before a rotation")
 	case r == nil:
 		p.rotationStep(BeginRotation, bundle.StepAdd)
@@ -67,22 +66,27 @@ func (p *planner) rotate() {
 	}
 	switch {
 	case goal.End && isCA:
-		p.add(Step{Action: EndRotation, Blocked: p.rotationBlocker()}, "verify that nothing trusts the old CA")
+		p.add(Step{Action: EndRotation, Blocked: p.rotationBlocker(), variant: ofCA})
 		p.note("Applications that connect directly are locked out unless they have loaded %s/application/tls since %s.", p.s.Path, first)
 	case goal.End:
-		p.add(Step{Action: EndRotation, Blocked: p.rotationBlocker()}, "revoke the old %s passwords", goal.Kind)
+		p.add(Step{Action: EndRotation, Blocked: p.rotationBlocker()}, goal.Kind)
 	case goal.Early && isCA && !p.s.ClientsReissued:
-		p.add(Step{Action: ReissueClients, Blocked: p.rotationBlocker()}, "issue certificates from the new CA for clients that connect directly")
+		p.add(Step{Action: ReissueClients, Blocked: p.rotationBlocker()})
 	}
 }
 
 func (p *planner) rotationStep(action Action, step bundle.RotationStep) {
 	kind, blocked := p.g.Rotation.Kind, p.rotationBlocker()
-	texts := []string{"generate new " + string(kind) + " passwords", "make all processes accept the new passwords too, and write bundles with them"}
-	if kind == bundle.RotateCA {
-		texts = []string{"create a new CA, and write bundles that trust both", "write bundles with certificates from the new CA", "write bundles that no longer trust the old CA"}
+	next := Step{Action: action, Blocked: blocked, variant: ofCA.when(kind == bundle.RotateCA)}
+	switch {
+	case step == bundle.StepRevoke:
+		next.variant = distrusting
+		p.add(next)
+	case step == bundle.StepAdd && kind != bundle.RotateCA:
+		p.add(next, kind)
+	default:
+		p.add(next)
 	}
-	p.add(Step{Action: action, Blocked: blocked}, "%s", texts[step-bundle.StepAdd])
 	p.spec.Rotation, p.record.Required, p.current = &bundle.Rotation{Kind: kind, Step: step, Serial: math.MaxInt}, 0, nil
 	if blocked == "" {
 		p.refresh(p.wanted, "")
@@ -92,7 +96,8 @@ func (p *planner) rotationStep(action Action, step bundle.RotationStep) {
 // rotationBlocker names a host that the next step of the rotation could lock out, or returns "".
 func (p *planner) rotationBlocker() string {
 	i := slices.IndexFunc(p.Steps, func(s Step) bool {
-		return s.Blocked != "" && (s.On.Role == Member || s.On.Role != "" && concerns(p.g.Rotation.Kind, s.On.Role) && !p.g.Force)
+		wouldBeLockedOut := s.On.Role != "" && concerns(p.g.Rotation.Kind, s.On.Role) && !p.g.Accepts(LockOut, s.Host)
+		return s.Blocked != "" && (s.On.Role == Member || wouldBeLockedOut)
 	})
 	switch {
 	case i < 0:
@@ -100,5 +105,5 @@ func (p *planner) rotationBlocker() string {
 	case p.Steps[i].On.Role == Member:
 		return cmp.Or(p.incomplete, p.Steps[i].Host+" would be locked out")
 	}
-	return p.Steps[i].Host + " would be locked out; --force accepts that"
+	return p.Steps[i].Host + " would be locked out; --accept " + LockOut.Of(p.Steps[i].Host) + " allows that"
 }

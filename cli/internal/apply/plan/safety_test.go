@@ -113,7 +113,7 @@ func TestAdoptedDeploymentIsNeverTakenForANewOne(t *testing.T) {
 	for _, name := range w.spec.HostNames() {
 		delete(w.machines, name)
 	}
-	if p := Make(g, w.observe(g)); !p.Down {
+	if p := Make(g, w.observe(g)); p.Down == "" {
 		t.Errorf("the applications and the backup would get an empty dataset: %q", p.Steps)
 	}
 }

@@ -11,7 +11,6 @@ import (
 	"github.com/vedette-ha/vedette/cli/internal/service"
 	"github.com/vedette-ha/vedette/internal/acl"
 	"github.com/vedette-ha/vedette/internal/frontend"
-	"github.com/vedette-ha/vedette/internal/reference"
 	"github.com/vedette-ha/vedette/internal/reference/bundle"
 	"github.com/vedette-ha/vedette/internal/text/bit"
 	"github.com/vedette-ha/vedette/internal/text/human"
@@ -93,8 +92,8 @@ func (p *planner) checkSets() (valid bool) {
 		switch {
 		case !stays && n == 0:
 			return false // checkFile has said why
-		case !stays && !set.Cache && !p.g.Force && slices.ContainsFunc(p.instancesOf(set.Name), p.mayHaveKeys):
-			p.refuse("the set %s may have keys, but is not in the file; restore its lines, or add --force to stop it", set.Name)
+		case !stays && !set.Cache && slices.ContainsFunc(p.instancesOf(set.Name), p.mayHaveKeys):
+			p.cause(RemoveSet, set.Name, "stops the set %s, which may have keys, but is not in the file; its files stay on the hosts", set.Name)
 		case !stays:
 		case wanted.Cache != set.Cache:
 			p.refuse("the kind of the set %s cannot change; add another set", set.Name)
@@ -120,7 +119,8 @@ func (p *planner) checkSets() (valid bool) {
 	}
 	for _, on := range p.wanted {
 		isOld := p.hasUnit(on, func(u Unit) bool { return IsOlder(cmp.Or(u.Stale, p.s.Hosts[on.Name].Version), firstWithSets) })
-		if isOld || IsOlder(p.nextVersion(on), firstWithSets) || p.s.Spec.IsPlain() && p.spec.AppliedRevision != reference.Revision() {
+		hasOldConfiguration := p.s.Spec.IsPlain() && p.spec.AppliedRevision < previousRevision
+		if isOld || IsOlder(p.nextVersion(on), firstWithSets) || hasOldConfiguration {
 			p.refuse("several sets, shards and caches need Vedette %s or later on all hosts; complete the upgrade first, and then add them to the file", firstWithSets)
 		}
 	}
@@ -147,7 +147,8 @@ func (p *planner) checkNewPorts(on Placement, h *Host) {
 		}
 	}
 	for _, member := range p.members() {
-		if reason := h.Unreachable[member.Name]; reason != "" && p.s.Hosts[member.Name].Responding > 0 && p.hasUnit(on, anyUnit) && !p.g.SkipChecks {
+		target := p.s.Hosts[member.Name]
+		if reason := h.Unreachable[member.Name]; reason != "" && (target.Responding > 0 || target.Machine != "") && p.hasUnit(on, anyUnit) && !p.g.SkipChecks {
 			p.refuse("%s: it cannot connect to %s, %s (--skip-checks proceeds anyway)", on.Name, member.Name, reason)
 		}
 	}
@@ -171,7 +172,7 @@ func names(instances []bundle.Instance) string {
 func (p *planner) refreshMembers() {
 	leaving := p.spec.Leaving
 	if slices.ContainsFunc(leaving, func(i bundle.Instance) bool { return p.s.replicaSet(i).Master != "" }) {
-		p.add(Step{Action: Unmonitor, Instances: leaving}, "stop monitoring %s", names(leaving))
+		p.add(Step{Action: Unmonitor, Instances: leaving}, names(leaving))
 	}
 	first := len(p.Steps)
 	if p.refresh(p.members(), ""); len(leaving) == 0 {
@@ -184,7 +185,7 @@ func (p *planner) refreshMembers() {
 	for _, on := range p.members() {
 		blocked = cmp.Or(blocked, p.s.Hosts[on.Name].Err)
 	}
-	p.add(Step{Action: Drop, Instances: leaving, Blocked: blocked}, "forget %s; the files stay in %s/%s", names(leaving), bundle.ServerDir, bundle.RemovedDir)
+	p.add(Step{Action: Drop, Instances: leaving, Blocked: blocked}, names(leaving), bundle.ServerDir, bundle.RemovedDir)
 	p.spec.Leaving = nil
 }
 
@@ -196,9 +197,9 @@ func (p *planner) joinShards() {
 			return i.Shard == 0 || r.Master == "" || !r.Responds || slices.Contains(r.Hosts, on.Name)
 		})
 		h := p.s.Hosts[on.Name]
-		if len(missing) > 0 && !on.Witness && (h.Responding > 0 || h.Configured && p.isListed(on.Name)) && p.s.FormerName(on.Name) == "" {
-			on.Manual = false // it needs no ssh
-			p.add(Step{Action: Join, On: on, Instances: missing}, "join %s as a replica", names(missing))
+		hasJoined := h.Responding > 0 || (h.Configured && p.isListed(on.Name))
+		if len(missing) > 0 && !on.Witness && hasJoined && p.s.FormerName(on.Name) == "" && !p.isOutsider(on) {
+			p.add(Step{Action: Join, On: on, Instances: missing}, names(missing))
 		}
 	}
 }
@@ -213,11 +214,10 @@ func (p *planner) changeSets() {
 	}
 	for _, set := range p.g.File.Sets() {
 		if p.needsResharding(set) {
-			p.add(Step{Action: Reshard, Set: set.Name, Instances: p.instancesOf(set.Name)[:1], Blocked: p.incomplete},
-				"distribute the slots of %s over %s, online", set.Name, plural.Count(set.Shards, "shard"))
+			p.add(Step{Action: Reshard, Set: set.Name, Instances: p.instancesOf(set.Name)[:1], Blocked: p.incomplete}, set.Name, plural.Count(set.Shards, "shard"))
 		}
 		if p.spec.Restored[set.Name] != nil {
-			p.add(Step{Action: Adopt, Set: set.Name, Blocked: p.incomplete}, "manage the users and settings of %s as in its backup", set.Name)
+			p.add(Step{Action: Adopt, Set: set.Name, Blocked: p.incomplete}, set.Name)
 		}
 	}
 	p.limitMemory(false)
@@ -225,17 +225,18 @@ func (p *planner) changeSets() {
 	if len(unwanted) == 0 {
 		return
 	}
-	text, blocked := "write bundles without "+names(unwanted), p.incomplete
+	waits, blocked := false, p.incomplete
 	for _, i := range unwanted {
 		if _, stays := p.g.File.Named(i.Set); !stays {
 			p.note("Applications of the set %s lose their connections. A set that is added under that name later starts empty.", i.Set)
 		} else if r := p.s.replicaSet(i); r.Master == "" && r.Slots > 0 {
 			blocked = cmp.Or(blocked, i.Monitored()+" has slots, but the sentinels do not list it; apply the previous number of shards first")
-		} else if !strings.HasPrefix(text, "wait") {
-			text = "wait until the proxies have resolved their writes in doubt, and " + text
+		} else {
+			waits = true
 		}
 	}
-	if p.add(Step{Action: Withdraw, Instances: unwanted, Blocked: blocked}, "%s", text); !p.lastIsBlocked() {
+	p.add(Step{Action: Withdraw, Instances: unwanted, Blocked: blocked, variant: withWait.when(waits)}, names(unwanted))
+	if !p.lastIsBlocked() {
 		p.spec.Withdraw(unwanted)
 		p.record.Required, p.current = p.spec.Serial+2, nil // after any Save of this plan
 		p.refreshMembers()
@@ -245,14 +246,15 @@ func (p *planner) changeSets() {
 func (p *planner) form(i bundle.Instance) {
 	step, host := Step{Action: Form, Set: i.Set, Instances: []bundle.Instance{i}, Blocked: p.incomplete}, p.spec.InitialMaster(i)
 	if i.Shard > 1 {
-		p.add(step, "add the shard %s with its master on %s, and wait for its replicas", i.Monitored(), host)
+		step.variant = ofShard
+		p.add(step, i.Monitored(), host)
 		return
 	}
 	if p.startsEmpty(i.Set) {
 		step.Prefix = p.prefix(i.Set)
 	}
 	set, _ := p.spec.Set(i.Set)
-	p.add(step, "monitor the set %s with its master on %s, and wait for its replicas", i.Set, host)
+	p.add(step, i.Set, host)
 	if p.note("Applications reach %s at 127.0.0.1:%d, with the password in %s/%s.", i.Set, set.Port, p.s.Path, p.spec.PasswordOf(i.Set)); set.Cache {
 		p.note("%s is a cache: a failover can lose its latest writes, and a restart of all its servers empties it.", i.Set)
 	}
@@ -275,7 +277,7 @@ func (p *planner) spread() {
 	switch uneven := len(Moves(p.spec.Instances(), p.s.Live)) > 0; {
 	case len(p.spec.Instances()) < 2:
 	case p.record.Uneven || p.g.Spread && uneven:
-		p.add(Step{Action: Spread, Blocked: cmp.Or(p.incomplete, p.membersLag())}, "spread the masters over the hosts, without loss")
+		p.add(Step{Action: Spread, Blocked: cmp.Or(p.incomplete, p.membersLag())})
 	case uneven && len(p.Steps) == 0:
 		p.note("The masters are spread unevenly over the hosts. vedette apply --spread moves them.")
 	}

@@ -26,8 +26,11 @@ func setScenarios() []scenario {
 			}
 		}}
 	}
+	smallDisk := func(w *world, _ *Goal) { w.host("db2").Disk = 8 << 30 }
 	return []scenario{
 		{"install several sets", example, layout, nil},
+		{"install several sets on a small disk", example, layout, smallDisk},
+		change("a disk has shrunk", "", "", smallDisk),
 		{"install shards", "settings: {maxmemory: 4gb}", "shards: 3", nil},
 		{"add a cache above the first set", "sets:\n", "sets:\n  pages: {kind: cache}\n", nil},
 		{"add a set to an old release", "sets:\n", "sets:\n  pages: {}\n", func(w *world, _ *Goal) { w.host("app1").Version = "0.2.0" }},
@@ -113,7 +116,7 @@ func TestChangingSetsDisturbsNoOther(t *testing.T) {
 // runnable returns the steps of one kind that the plan allows.
 func runnable(g *Goal, s *State, action Action) []Step {
 	p := Make(g, s)
-	return slices.DeleteFunc(p.Steps, func(step Step) bool { return len(p.Refusals) > 0 || step.Action != action || step.Blocked != "" })
+	return slices.DeleteFunc(p.Steps, func(step Step) bool { return p.Next() == nil || step.Action != action || step.Blocked != "" })
 }
 
 // After SENTINEL REMOVE or the loss of the sentinels' state, an instance with data looks like one that was never formed.
@@ -157,8 +160,8 @@ func TestForcedRemovalKeepsMemoryChecks(t *testing.T) {
 		g.Force = true
 		s := w.observe(g)
 		g.LimitForce(&s.Spec)
-		if p := Make(g, s); strings.Contains(fmt.Sprint(p.Refusals), "set orders uses") != refused {
-			t.Errorf("%s: refusals %q", events, p.Refusals)
+		if p := Make(g, s); slices.Contains(p.Unaccepted(), StopWrites.Of("orders")) != refused {
+			t.Errorf("%s: effects %v", events, p.Effects)
 		}
 	}
 }

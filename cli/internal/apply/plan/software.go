@@ -2,7 +2,6 @@ package plan
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 
 	"github.com/vedette-ha/vedette/cli/internal/service"
@@ -49,17 +48,23 @@ func (p *planner) deliver(step Step) {
 		p.refuse("%s runs the Debian package, which a binary must not overwrite; add this to the file: package: PATH.deb", name)
 	case IsOlder(want.Version, h.Version) && want.Running:
 		p.refuse("%s runs Vedette %s, which is newer than this one; to downgrade, name the binary in the file", name, h.Version)
-	case IsOlder(want.Version, h.Version):
-		p.note("This is a downgrade. First stop using what %s lacks: see docs/reference/versions.md.", want.Version)
+	case h.Rejection != "" && !slices.Contains(p.installed, name) && !p.isOutsider(step.On):
+		p.refuse("%s would not start with Vedette %s: %s. Stop using that first: see docs/reference/versions.md", name, want.Version, h.Rejection)
+	case IsOlder(want.Version, h.Version) && IsOlder(want.Version, previousRelease):
+		p.note("This is a downgrade by several releases. First stop using what %s lacks: see docs/reference/versions.md.", want.Version)
 	}
-	text := fmt.Sprintf("install the %s of Vedette %s", map[bool]string{true: "package", false: "binary"}[want.Package], want.Version)
+	replacing := ""
 	if h.Version == want.Version && h.Package == "" {
-		text += ", replacing another build"
+		replacing = ", replacing another build"
 	} else if h.Binary != "" {
-		text += ", replacing " + cmp.Or(h.Package, h.Version, "one that does not run")
+		replacing = ", replacing " + cmp.Or(h.Package, h.Version, "one that does not run")
 	}
 	step.Action, p.delivered[h.Machine] = Deliver, true
-	p.add(step, "%s", text)
+	form := "binary"
+	if want.Package {
+		form = "package"
+	}
+	p.add(step, form, want.Version, replacing)
 }
 
 // isStale reports whether a running process will not be of the host's binary.
@@ -72,7 +77,7 @@ func (p *planner) isStale(on Placement, process string) bool {
 func (p *planner) restartMembers() {
 	begun := func(on Placement) bool { return p.hasUnit(on, func(u Unit) bool { return u.Stale != "" }) }
 	for _, on := range sorted(p.members(), func(on Placement) int { return 2*bit.Of(!begun(on)) + bit.Of(p.masters[on.Name]) }) {
-		if p.s.FormerName(on.Name) != "" {
+		if p.s.FormerName(on.Name) != "" || slices.Contains(p.installed, on.Name) {
 			continue
 		}
 		if begun(on) { // the installed binary may be why the deployment is unhealthy
@@ -80,16 +85,37 @@ func (p *planner) restartMembers() {
 		} else {
 			p.deliver(Step{On: on, Vacates: on.Name})
 		}
-		if slices.ContainsFunc(p.spec.Instances(), func(i bundle.Instance) bool { return p.isStale(on, ServerOf(i)) }) {
-			p.failOver(on, on.Name)
+		p.restartProcesses(on)
+	}
+}
+
+// restartProcesses restarts each process of a member once, unless its data also moves.
+func (p *planner) restartProcesses(on Placement) {
+	moves := p.needsRelocation(on)
+	if moves || slices.ContainsFunc(p.spec.Instances(), func(i bundle.Instance) bool {
+		return p.isStale(on, ServerOf(i)) || len(p.reconfiguration(on, i).Values) > 0
+	}) {
+		p.failOver(on, on.Name)
+	}
+	first := len(p.Steps)
+	restart := func(process string) {
+		if p.isStale(on, process) {
+			p.add(Step{Action: Restart, On: on, Process: process, Vacates: on.Name}, process)
 		}
-		rezones := p.rezone(on)
-		for _, process := range on.Processes(&p.spec) {
-			if p.isStale(on, process) && !(rezones && process == service.Sentinel) {
-				p.add(Step{Action: Restart, On: on, Process: process, Vacates: on.Name}, "restart the %s with the new binary", process)
-				p.note("Clients of port %d, and those without a proxy, reconnect when their host restarts.", p.spec.Ports.Proxy)
-			}
+	}
+	if !p.rezone(on) {
+		restart(service.Sentinel)
+	}
+	for _, i := range p.spec.Instances() {
+		if !on.Witness && !p.reconfigure(on, i) {
+			restart(ServerOf(i))
 		}
+	}
+	if moves {
+		p.relocate(Step{On: on, Vacates: on.Name})
+	}
+	if slices.ContainsFunc(p.Steps[first:], func(s Step) bool { return s.Action != Rezone }) {
+		p.note("Clients of port %d, and those without a proxy, reconnect when their host restarts.", p.spec.Ports.Proxy)
 	}
 }
 
@@ -100,7 +126,7 @@ func (p *planner) rezone(on Placement) (planned bool) {
 	}
 	differs := known && live != on.Zone
 	if slices.Contains(p.record.Rezone, on.Name) && !on.Manual || differs && p.g.Overwrite {
-		p.add(Step{Action: Rezone, On: on, Process: service.Sentinel, Vacates: on.Name}, "set the zone to %q, and restart the sentinel", on.Zone)
+		p.add(Step{Action: Rezone, On: on, Process: service.Sentinel, Vacates: on.Name}, on.Zone)
 		return true
 	}
 	if differs {
@@ -115,7 +141,7 @@ func (p *planner) restartClient(on Placement) {
 	if p.deliver(Step{On: on, Blocked: blocked}); !p.isStale(on, process) {
 		return
 	}
-	p.add(Step{Action: Restart, On: on, Process: process, Blocked: blocked}, "restart %s with the new binary", on.describe())
+	p.add(Step{Action: Restart, On: on, Process: process, Blocked: blocked, variant: ofClient}, on.describe())
 	if blocked == "" {
 		p.current = append(p.current, on)
 	}
@@ -146,9 +172,9 @@ func (p *planner) update() {
 	switch {
 	case g.Upgrade && IsOlder(g.Version, g.Software.Version):
 		p.note("Run vedette apply with %s too, which adds the settings of that version.", g.Software.Version)
-	case p.spec.AppliedRevision == reference.Revision():
+	case p.spec.AppliedRevision == reference.Revision(), g.RollsBack() && p.spec.AppliedRevision >= previousRevision:
 	case g.Upgrade && !slices.ContainsFunc(p.members(), p.staysOlder):
-		p.add(Step{Action: Update, Blocked: cmp.Or(p.incomplete, p.membersLag())}, "add this version's settings and users, keeping those that you have chosen")
+		p.add(Step{Action: Update, Blocked: cmp.Or(p.incomplete, p.membersLag())})
 		p.spec.Revision, p.spec.AppliedRevision = reference.Revision(), reference.Revision()
 	default:
 		p.note("An earlier version wrote this deployment. An upgrade, or vedette init --update, adds this version's settings.")

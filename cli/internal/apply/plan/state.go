@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/cli/internal/deployfile"
+	"github.com/vedette-ha/vedette/cli/internal/operators"
 	"github.com/vedette-ha/vedette/cli/internal/service"
 	"github.com/vedette-ha/vedette/internal/desired"
 	"github.com/vedette-ha/vedette/internal/reference/bundle"
@@ -20,38 +21,18 @@ type Goal struct {
 	Upgrade  bool
 	Version  string // of this program, which knows the reference deployment of its own release
 
-	Renew      bool // issue new certificates
-	NewS3Keys  bool // the backup bundle gets other credentials
-	Rotation   Rotation
-	Overwrite  bool // replace values that were set outside the file
-	Force      bool // accept a deleted retention option or set, or lock out an application host that cannot be reached
-	Spread     bool // even out the masters
-	SkipChecks bool // failed checks of a host are only notes
+	Renew        bool // issue new certificates
+	NewBackupKey bool // later backups are encrypted for a new key
+	NewS3Keys    bool // the backup bundle gets other credentials
+	Rotation     Rotation
+	Overwrite    bool // replace values that were set outside the file
+	Spread       bool // even out the masters
+	SkipChecks   bool // failed checks of a host are only notes
 
 	Uninstall, Purge bool
 
-	forcesRemoval bool // see LimitForce
-}
-
-// LimitForce keeps a Force that removes a set from also harming the others. spec is the description before the
-// run's first step, because later ones no longer have the set.
-func (g *Goal) LimitForce(spec *bundle.Spec) {
-	for _, set := range spec.Sets() {
-		if _, stays := g.File.Named(set.Name); g.Force && !stays && !set.Cache {
-			g.forcesRemoval = true
-		}
-	}
-}
-
-// MayHarm reports whether a limit or setting may evict keys or block clients.
-func (g *Goal) MayHarm() bool { return g.Force && !g.forcesRemoval }
-
-// ForceHint returns the suffix for an error that recommends --force.
-func (g *Goal) ForceHint() string {
-	if g.forcesRemoval {
-		return " (a run that removes a set does not apply --force to the others; make the changes separately)"
-	}
-	return ""
+	Consent
+	Operator operators.Key // who runs the plan, if the file or the directory has operators
 }
 
 // Software is a binary or a Debian package on the operator's machine.
@@ -59,6 +40,7 @@ type Software struct {
 	Path, Version, Arch string
 	Digest              string // SHA-256 of the file
 	Package             bool
+	Foreign             bool // this machine cannot run it, so Version is unknown until a host has
 	Running             bool // it is this program, and not named in the file
 }
 
@@ -72,17 +54,31 @@ type State struct {
 	Seeded          bool      // the bundles hold the data of a rebuild
 	ClientsReissued bool      // direct clients have certificates from the CA that a rotation introduces
 	ClientsExpire   time.Time // when their certificates expire
+	Copy            Copy
+	// Prunable has, by set, the number of backups that only the file's retention would delete. It lacks the sets for
+	// which that is unknown, or for which [ChangesRetention] is false.
+	Prunable map[string]int
 
 	Hosts map[string]Host
 	Live  *Live // nil unless the sentinels name a master that responds
 }
 
+// SomeBackups stands in [State.Prunable] for a location that has backups, which cannot be counted.
+const SomeBackups = -1
+
+// Copy describes the last copy of the directory that was stored for the operators, or fetched.
+type Copy struct {
+	Number   int
+	Outdated bool // another command has changed the directory since
+}
+
 // Live is what the running processes report. Hosts appear by name.
 type Live struct {
-	Master   string         // of the first instance
-	Formed   bool           // the sentinels have a Raft leader, and the master has replicas
-	Listed   []string       // the hosts of which the sentinels know a process
-	Up       map[string]int // how many of a host's processes they reach
+	Master   string          // of the first instance
+	Formed   bool            // the sentinels have a Raft leader, and the master has replicas
+	Listed   []string        // the hosts of which the sentinels know a process
+	Voters   map[string]bool // those whose sentinel the Raft leader counts, and whether it responds
+	Up       map[string]int  // how many of a host's processes they reach
 	Zones    map[string]string
 	Proxies  []string // addresses of the local proxies
 	Memory   int64    // used by the masters, in bytes
@@ -101,7 +97,12 @@ type ReplicaSet struct {
 	Responds     bool // the master has reported the rest
 	Slots        int
 	Keys, Memory int64
-	Limits       []int64 // the maxmemory of each server that responds
+	Limits       []int64         // the maxmemory of each server that responds
+	Usage        []desired.Usage // likewise
+	LastDatabase int             // the highest that has keys, if databases is among the Settings
+
+	Forgotten []string                     // the hosts whose node the rest of its cluster does not know
+	Settings  map[string]map[string]string // by host, the values of [State.Watched]
 }
 
 // LiveSet is the configuration of a set.
@@ -109,6 +110,9 @@ type LiveSet struct {
 	// Values holds the settings and users. One that is equivalent to the file's or the record's has that spelling.
 	Values map[desired.Item]string
 	Chosen []desired.Item // the items that an operator has set, and that the file could hold
+
+	Defaults     map[string]string // of the sentinels' options
+	DerivedLimit int64             // the maxmemory that the sentinels would give a new, unshared set
 }
 
 // Role is what a bundle makes of a host.
@@ -194,6 +198,7 @@ type Host struct {
 	// Serial is the oldest bundle that they have loaded. Both are known without ssh.
 	Responding, Serial int
 	Filtered           string // why the operator's machine cannot connect to it, if not for a closed port
+	Rejection          string // why one of its processes would not start with the goal's software, if that was tried
 
 	Err string // why ssh failed. The rest is then zero
 	Survey
@@ -204,6 +209,7 @@ type Survey struct {
 	Machine                 string // equal for two names of one machine
 	Arch                    string // as in GOARCH
 	Systemd, Dpkg           bool
+	SystemdVersion          int
 	Binary, Version, Digest string // Binary is the path that the units run, or ""
 	Package                 string // version of the Debian package, if Binary is part of it
 
@@ -214,9 +220,14 @@ type Survey struct {
 	Foreign    bool               // it is a member of another deployment
 	Rebuild    string             // [bundle.Spec.Rebuild] of its member bundle
 	Stamp      Stamp
+	Copy       int // the number of its copy of the directory, or 0
+
+	DataDirectory string // that is mounted on the usual one, or ""
+	DataObstacle  string // why the file's cannot be
+	DataSize      int64  // of the files, if they have to move
 
 	Skew, Fsync  time.Duration // Skew is the least by which its clock is ahead of the operator's
-	Memory, Disk int64         // total and free bytes
+	Memory, Disk int64         // total bytes, and those that are free in the file's data directory
 	Listening    []int
 	Unreachable  map[string]string // why it cannot connect to a member
 }
@@ -232,7 +243,8 @@ type Installed struct {
 type Unit struct {
 	Running, Enabled bool
 	// Stale is the version of a process whose binary has been replaced since it started.
-	Stale string
-	Port  int           // of a local proxy
-	Hold  time.Duration // its --hold-timeout, if it has that option
+	Stale      string
+	Port       int           // of a local proxy
+	Hold       time.Duration // its --hold-timeout, if it has that option
+	Containers string        // its [deployfile.Host.Containers]
 }

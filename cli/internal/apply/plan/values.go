@@ -30,12 +30,14 @@ func (d Drift) String() string {
 }
 
 // relaxes reports whether a value lets writes continue with fewer replicas, which a removal or a restart may need,
-// or makes room for the keys of a shard that is removed.
+// makes room for the keys of a shard that is removed, or is in the way of a rollback.
 func (p *planner) relaxes(set deployfile.Set, item desired.Item, value string) bool {
 	live, exists := p.s.liveValue(set.Name, item)
 	switch {
 	case !exists || item.Kind != desired.KindSetting:
 		return false
+	case p.isNewer(item):
+		return true
 	case item.Name == "maxmemory" && set.Shards > 0:
 		before, after := parseSize(live), parseSize(value)
 		return before > 0 && (after == 0 || after > before)
@@ -59,20 +61,22 @@ func (p *planner) setValues(relaxing bool) {
 func (p *planner) prefix(set string) string { return (&State{Spec: p.spec}).Prefix(set) }
 
 func (p *planner) setValuesOf(set deployfile.Set, relaxing bool) {
-	wanted, settings, step := set.Values(), map[desired.Item]string{}, Step{Action: Configure, Set: set.Name, Prefix: p.prefix(set.Name)}
-	if p.isNew(p.instancesOf(set.Name)[0]) {
+	wanted, settings, step := p.wantedValues(set), map[desired.Item]string{}, Step{Action: Configure, Set: set.Name, Prefix: p.prefix(set.Name), reverts: p.deleted(set)}
+	_, known := p.share()
+	lacksShare := !known && p.spec.SharesMemory() && p.reverts(set, setting("maxmemory"))
+	if p.isNew(p.instancesOf(set.Name)[0]) || lacksShare {
 		step.Blocked = p.incomplete
 	} else if p.s.Live != nil && p.s.liveSet(set.Name).Values == nil {
 		step.Blocked = "its master does not respond"
 	}
 	maps.DeleteFunc(wanted, func(item desired.Item, value string) bool { return p.relaxes(set, item, value) != relaxing })
 	var texts []string
-	for _, item := range slices.SortedFunc(maps.Keys(wanted), func(a, b desired.Item) int { return cmp.Compare(a.String(), b.String()) }) {
+	for _, item := range sortedItems(wanted) {
 		switch text := p.change(set, item, wanted[item]); {
-		case text == "":
+		case text == "", isStartupSetting(item): // see [planner.reconfigure]
 		case item.Kind == desired.KindUser:
 			step.Values = map[desired.Item]string{item: wanted[item]}
-			p.add(step, "%s%s", step.Prefix, text)
+			p.add(step, step.Prefix, text)
 		default:
 			settings[item], texts = wanted[item], append(texts, text)
 		}
@@ -83,7 +87,7 @@ func (p *planner) setValuesOf(set deployfile.Set, relaxing bool) {
 			step.Blocked = cmp.Or(step.Blocked, p.incomplete)
 		}
 		step.Values = settings
-		p.add(step, "%s%s", step.Prefix, strings.Join(texts, "; "))
+		p.add(step, step.Prefix, strings.Join(texts, "; "))
 	}
 }
 
@@ -91,67 +95,82 @@ func (p *planner) setValuesOf(set deployfile.Set, relaxing bool) {
 func (p *planner) configure() {
 	p.setValues(false)
 	for _, set := range p.g.File.Sets() {
-		p.release(set)
-	}
-}
-
-func (p *planner) release(set deployfile.Set) {
-	wanted, prefix, live := set.Values(), p.prefix(set.Name), p.s.liveSet(set.Name)
-	for _, key := range slices.Sorted(maps.Keys(p.record.Values)) {
-		rest, isOwn := strings.CutPrefix(key, prefix)
-		if !isOwn || strings.Contains(rest, ": ") || p.startsEmpty(set.Name) {
-			continue
-		}
-		kind, name, _ := strings.Cut(rest, " ")
-		item, consequence := desired.Item{Kind: desired.Kind(kind), Name: name}, "it keeps its value"
-		if item.Kind == desired.KindUser {
-			consequence = "it can log in until you run vedette user delete " + name
-		}
-		if _, stays := wanted[item]; !stays {
-			p.add(Step{Action: Release, Set: set.Name, Prefix: prefix, Values: map[desired.Item]string{item: ""}}, "%sstop tracking the %s; %s", prefix, item, consequence)
-		}
-	}
-	for _, item := range live.Chosen {
-		_, inFile := wanted[item]
-		if _, tracked := p.record.Values[prefix+item.String()]; !inFile && !tracked {
-			p.Drift = append(p.Drift, Drift{Item: prefix + item.String(), Live: new(live.Values[item])})
+		p.judgeValues(set, p.changedValues(set))
+		p.release(set, func(item desired.Item) bool { return !p.isNewer(item) })
+		inFile, prefix, live := set.Values(), p.prefix(set.Name), p.s.liveSet(set.Name)
+		for _, item := range live.Chosen {
+			_, written := inFile[item]
+			if _, tracked := p.record.Values[prefix+item.String()]; !written && !tracked {
+				p.Drift = append(p.Drift, Drift{Item: prefix + item.String(), Live: new(live.Values[item])})
+			}
 		}
 	}
 }
 
-// change describes how an item gets the file's value, or returns "" if it is left alone.
-func (p *planner) change(set deployfile.Set, item desired.Item, value string) string {
-	prefix := p.prefix(set.Name)
-	live, exists := p.s.liveValue(set.Name, item)
-	applied, tracked := p.record.Values[prefix+item.String()]
+// changedValues returns what the steps so far give a set, and for a new one also what its bundles do.
+func (p *planner) changedValues(set deployfile.Set) map[desired.Item]string {
+	changes := map[desired.Item]string{}
+	if p.s.Unused() || p.startsEmpty(set.Name) {
+		changes = set.Values()
+	}
+	for _, step := range p.Steps {
+		if step.Action == Configure && step.Set == set.Name {
+			maps.Copy(changes, step.Values)
+		}
+	}
+	return changes
+}
+
+// applied returns the value that the file last gave an item.
+func (p *planner) applied(set deployfile.Set, item desired.Item, value string) (applied string, tracked bool) {
 	if installed, _ := p.spec.Set(set.Name); p.startsEmpty(set.Name) {
-		applied, tracked = value, deployfile.HasLine(installed, item, value)
+		return value, deployfile.HasLine(installed, item, value)
 	}
-	unedited := tracked && applied == value
+	applied, tracked = p.record.Values[p.prefix(set.Name)+item.String()]
+	return applied, tracked
+}
+
+func (p *planner) isUnedited(set deployfile.Set, item desired.Item, value string) bool {
+	applied, tracked := p.applied(set, item, value)
+	return tracked && applied == value && !p.reverts(set, item)
+}
+
+// change describes how an item gets a value, or returns "" if it is left alone.
+func (p *planner) change(set deployfile.Set, item desired.Item, value string) string {
+	prefix, unedited, reverts := p.prefix(set.Name), p.isUnedited(set, item, value), p.reverts(set, item)
+	live, exists := p.s.liveValue(set.Name, item)
+	applied, tracked := p.applied(set, item, value)
 	if item.Kind == desired.KindSetting && !set.Cache && desired.EndsDurability(item.Name, value) && (!unedited || p.s.Unused()) {
 		p.note("With %s %s, a power failure of all servers can lose acknowledged writes.", item.Name, value)
 	}
 	switch {
-	case exists && live == value, unedited && p.s.liveSet(set.Name).Values == nil, item.Name == "quorum" && item.Kind == desired.KindSetting && p.record.Quorum > 0 && prefix == "":
+	case exists && live == value, unedited && p.s.liveSet(set.Name).Values == nil, item == setting("quorum") && p.record.Quorum > 0 && prefix == "":
+		return ""
+	case reverts && applied == reverted,
+		reverts && !exists && p.s.liveSet(set.Name).Values != nil,
+		reverts && value != "" && deployfile.Satisfies(item, live, value):
 		return ""
 	case unedited && !p.g.Overwrite:
 		if p.Drift = append(p.Drift, Drift{Item: prefix + item.String(), File: &value}); exists {
 			p.Drift[len(p.Drift)-1].Live = &live
 		}
 		return ""
+	case item.Kind == desired.KindUser && value == "":
+		return fmt.Sprintf("delete the %s, whose clients are disconnected", item)
 	case item.Kind == desired.KindUser && !exists:
 		return fmt.Sprintf("create the %s with %q; its password is in %s/%s", item, value, p.s.Path, PasswordFile(prefix, item.Name))
-	case item.Kind == desired.KindUser && item.Name == "default":
+	case item == defaultUser && !reverts:
 		p.note("Applications log in as the user default. Commands outside its new rules will fail with NOPERM.")
-	case item.Kind == desired.KindSetting && deployfile.IsImmutable(item.Name):
-		p.refuse("a server reads %s only when it starts. Change it in %s/server.conf on each host and in server_settings of %s/deployment.json, "+
-			"and run vedette restart", item.Name, p.instancesOf(set.Name)[0].Dir(), p.s.Path)
 	}
-	text := fmt.Sprintf("set %s to %q", strings.TrimPrefix(item.String(), "setting "), value)
+	verb := "set"
+	if reverts {
+		verb = "revert"
+	}
+	text := fmt.Sprintf("%s %s to %q", verb, strings.TrimPrefix(item.String(), "setting "), value)
 	switch {
 	case !exists:
 		return text
-	case tracked && live != applied, !tracked && slices.Contains(p.s.liveSet(set.Name).Chosen, item):
+	case tracked && !slices.Contains([]string{live, inDoubt, reverted}, applied), !tracked && slices.Contains(p.s.liveSet(set.Name).Chosen, item):
 		return fmt.Sprintf("%s (now %q, which was set outside the file)", text, live)
 	}
 	return fmt.Sprintf("%s (now %q)", text, live)

@@ -80,18 +80,37 @@ func (w *world) forget(host string) (runs bool) {
 func (w *world) configure(step Step) {
 	r := w.sets[w.instancesOf(step.Set)[0]]
 	maps.Copy(r.values, step.Values)
+	maps.DeleteFunc(r.values, func(item desired.Item, rules string) bool { return item.Kind == desired.KindUser && rules == "" })
 }
 
-func (w *world) observeSets(live *Live) {
+// settingsOf returns the watched settings of each server of i. The master's are also among the values of its set.
+func (w *world) settingsOf(g *Goal, s *State, i bundle.Instance) map[string]map[string]string {
+	set, _ := g.File.Named(i.Set)
+	byHost := map[string]map[string]string{}
+	for _, host := range w.copies(i) {
+		byHost[host] = map[string]string{}
+		for _, name := range s.Watched(set) {
+			byHost[host][name] = cmp.Or(w.host(host).settings[i.Set+" "+name], deployfile.Default(name))
+			if host == w.sets[i].master {
+				w.sets[i].values[setting(name)] = byHost[host][name]
+			}
+		}
+	}
+	return byHost
+}
+
+func (w *world) observeSets(g *Goal, s *State) {
+	live := s.Live
 	live.Sets, live.Instances = map[string]LiveSet{}, map[bundle.Instance]ReplicaSet{}
 	for i, r := range w.sets {
 		hosts := slices.DeleteFunc(slices.Clone(w.listed), func(name string) bool { return !r.joined[name] && !slices.Contains(w.copies(i), name) })
-		live.Instances[i] = ReplicaSet{Master: r.master, Hosts: hosts, Eligible: w.copies(i), Responds: w.serves(i), Slots: r.slots, Keys: 1, Memory: w.used[i.Set], Limits: []int64{r.limit}}
+		live.Instances[i] = ReplicaSet{Master: r.master, Hosts: hosts, Eligible: w.copies(i), Responds: w.serves(i), Slots: r.slots, Keys: 1, Memory: w.used[i.Set], Limits: slices.Repeat([]int64{r.limit}, max(len(w.copies(i)), 1)),
+			Settings: w.settingsOf(g, s, i), Usage: []desired.Usage{{Addr: r.master, Memory: w.used[i.Set], MaxMemory: parseSize(r.values[maxmemory]), Policy: r.values[setting("maxmemory-policy")]}}}
 		if i.Shard <= 1 && w.serves(i) {
 			live.Sets[i.Set] = LiveSet{Values: r.values}
 		}
 	}
-	live.Sets[w.spec.Master] = LiveSet{w.values, w.chosen}
+	live.Sets[w.spec.Master] = LiveSet{Values: w.values, Chosen: w.chosen, DerivedLimit: 5 << 30}
 }
 
 func (w *world) setParts(g *Goal, s *State, step Step, then func(func())) {

@@ -31,7 +31,8 @@ type world struct {
 	values    map[desired.Item]string         // of the first set
 	chosen    []desired.Item
 	used      map[string]int64 // by each server of a set
-	abandoned bool             // an interruption also ends the run
+	prunable  map[string]int
+	abandoned bool // an interruption also ends the run
 
 	ca        int                         // the generation before any rotation in progress
 	passwords map[bundle.RotationKind]int // likewise
@@ -40,8 +41,11 @@ type world struct {
 
 type machine struct {
 	Survey
-	lost   bool
-	logins map[Role]credentials
+	lost      bool
+	logins    map[Role]credentials
+	settings  map[string]string // of its data servers that the sentinels do not manage, by set and name
+	rejection string
+	outside   bool // it runs with the configuration of an earlier membership
 }
 
 // credentials are the generations of what a bundle holds.
@@ -69,7 +73,7 @@ func (w *world) goal(text string) *Goal {
 		w.spec, w.machines, w.passwords = f.Spec(), map[string]*machine{}, map[bundle.RotationKind]int{}
 		w.sets = map[bundle.Instance]*replicaSet{}
 		w.spec.Revision, w.spec.AppliedRevision = reference.Revision(), reference.Revision()
-		w.spec.SentinelSettings = w.spec.WithWitnessDefault()
+		w.spec.SentinelSettings = w.spec.WithLayoutDefaults()
 	}
 	version := cmp.Or(f.Binary, "0.3.0")
 	return &Goal{File: f.Anchored(w.spec.Master), Software: software(version), Upgrade: f.Binary != "", Version: version}
@@ -77,7 +81,7 @@ func (w *world) goal(text string) *Goal {
 
 func (w *world) host(name string) *machine {
 	if w.machines[name] == nil {
-		w.machines[name] = &machine{logins: map[Role]credentials{},
+		w.machines[name] = &machine{logins: map[Role]credentials{}, settings: map[string]string{},
 			Survey: Survey{Machine: name, Arch: "amd64", Systemd: true, Memory: 8 << 30, Disk: 1 << 40, Bundles: map[Role]Installed{}, Units: map[string]Unit{}}}
 	}
 	return w.machines[name]
@@ -105,17 +109,20 @@ func (w *world) lose(name string) {
 
 // observe passes the directory through JSON, as a new process would read it.
 func (w *world) observe(g *Goal) *State {
-	s := &State{Now: now, Path: "vedette-deploy", New: !w.created, ClientsReissued: w.reissued, Hosts: map[string]Host{}}
+	s := &State{Now: now, Path: "vedette-deploy", New: !w.created, ClientsReissued: w.reissued, Prunable: w.prunable, Hosts: map[string]Host{}}
 	text, _ := json.Marshal([]any{w.spec, w.record})
 	if err := json.Unmarshal(text, &[]any{&s.Spec, &s.Record}); err != nil {
 		w.t.Fatalf("%v", err)
 	}
 	if first := w.spec.Instances()[0]; w.serves(first) && len(w.running(service.Sentinel)) > 0 {
-		s.Live = &Live{Master: w.sets[first].master, Formed: len(w.running(service.Sentinel)) > 1, Listed: w.listed}
-		w.observeSets(s.Live)
+		s.Live = &Live{Master: w.sets[first].master, Formed: len(w.running(service.Sentinel)) > 1, Listed: w.listed, Voters: map[string]bool{}}
+		for _, name := range w.listed {
+			s.Live.Voters[name] = w.runs(name, service.Sentinel)
+		}
+		w.observeSets(g, s)
 	}
 	for _, on := range s.Known(g.File).Placed {
-		h := Host{Survey: w.host(on.Name).Survey}
+		h := Host{Survey: w.host(on.Name).Survey, Rejection: w.host(on.Name).rejection}
 		for _, process := range (Placement{Role: Member}).Processes(&w.spec) {
 			if w.runs(on.Name, process) {
 				h.Responding, h.Serial = h.Responding+1, h.Bundles[Member].Serial
@@ -214,6 +221,13 @@ func (w *world) installBundle(on Placement) {
 	for _, i := range w.spec.Leaving {
 		delete(m.Units, ServerOf(i))
 	}
+	for _, set := range w.spec.Sets() {
+		for name, value := range deployfile.SetOf(set).Settings {
+			if !m.Configured && deployfile.IsImmutable(name) {
+				m.settings[set.Name+" "+name] = value
+			}
+		}
+	}
 	if m.Configured, m.Rebuild = true, w.spec.Rebuild; len(w.sets) == 0 {
 		w.values = w.monitor(w.spec.Instances()[0], on.Name).values
 		if w.values[quorum] = fmt.Sprint(len(w.spec.Hosts)/2 + 1); on.Name != w.spec.DataHosts()[0].Name {
@@ -234,12 +248,12 @@ func (w *world) parts(g *Goal, s *State, step Step) (parts []func()) {
 		}
 	}
 	start := func(process string) {
-		m.Units[process] = Unit{Running: true, Enabled: true, Stale: m.Units[process].Stale}
-		if process == service.Sentinel && !slices.Contains(w.listed, on.Name) {
+		m.Units[process] = Unit{Running: true, Enabled: true, Stale: m.Units[process].Stale, Containers: m.Units[process].Containers}
+		if process == service.Sentinel && !slices.Contains(w.listed, on.Name) && !m.outside {
 			w.listed = append(w.listed, on.Name)
 		}
 	}
-	stop := func(process string) { m.Units[process] = Unit{} }
+	stop := func(process string) { m.Units[process] = Unit{Containers: m.Units[process].Containers} }
 	switch step.Action {
 	case Install, Start, Refresh:
 		if then(func() { w.installBundle(on) }); step.Action != Refresh {
@@ -248,22 +262,22 @@ func (w *world) parts(g *Goal, s *State, step Step) (parts []func()) {
 		if step.Action == Install && on.Role == Member {
 			then(func() { w.join(on.Name, w.spec.Instances()) })
 		}
-	case Deliver:
-		then(func() {
-			for process, u := range m.Units {
-				if u.Stale = cmp.Or(u.Stale, m.Version); !u.Running || u.Stale == g.Software.Version {
-					u.Stale = ""
-				}
-				m.Units[process] = u
-			}
-			m.Binary, m.Version, m.Digest = "vedette", g.Software.Version, g.Software.Digest
-		})
 	case Restart, Rezone:
 		if on.Role != Member {
 			then(func() { w.installBundle(on) })
 		}
 		each(stop)
 		each(start)
+	case Reconfigure:
+		each(stop)
+		then(func() {
+			for item, value := range step.Values {
+				m.settings[step.Set+" "+item.Name] = value
+			}
+		})
+		each(start)
+	case Deliver, Relocate, Rebind, Expose:
+		w.hostParts(g, step, then)
 	case Stop:
 		each(stop)
 	case Uninstall:
@@ -275,7 +289,8 @@ func (w *world) parts(g *Goal, s *State, step Step) (parts []func()) {
 			then(func() { delete(m.Bundles, on.Role) })
 		}
 	case Reset:
-		then(func() { m.Configured = false })
+		each(stop)
+		then(func() { m.Configured, m.outside, m.settings = false, false, map[string]string{} })
 		then(func() { m.Bundles[Member] = Installed{Name: on.Name} })
 	case Save:
 		spec, record, _ := Target(g, s)
@@ -287,6 +302,31 @@ func (w *world) parts(g *Goal, s *State, step Step) (parts []func()) {
 		then(func() { w.changeDeployment(g, step) })
 	}
 	return parts
+}
+
+// hostParts is for the steps that change hosts without stopping a process.
+func (w *world) hostParts(g *Goal, step Step, then func(func())) {
+	on, m := step.On, w.host(step.Host)
+	switch step.Action {
+	case Deliver:
+		then(func() {
+			for process, u := range m.Units {
+				if u.Stale = cmp.Or(u.Stale, m.Version); !u.Running || u.Stale == g.Software.Version {
+					u.Stale = ""
+				}
+				m.Units[process] = u
+			}
+			m.Binary, m.Version, m.Digest = "vedette", g.Software.Version, g.Software.Digest
+		})
+	case Relocate:
+		then(func() { m.DataDirectory = g.File.DataDirectoryOf(on.Host) })
+	case Rebind:
+		then(func() { m.Units[service.Proxy] = Unit{Running: true, Enabled: true, Containers: on.Containers} })
+	case Expose:
+		for _, h := range w.spec.DataHosts() {
+			then(func() { w.host(h.Name).settings[step.Set+" "+MetricsSetting] = strconv.Itoa(step.Port) })
+		}
+	}
 }
 
 func (w *world) changeDeployment(g *Goal, step Step) {
@@ -301,6 +341,8 @@ func (w *world) changeDeployment(g *Goal, step Step) {
 		}
 	case Configure:
 		w.configure(step)
+	case Unmanage:
+		w.chosen = slices.DeleteFunc(w.chosen, func(item desired.Item) bool { _, released := step.Values[item]; return released })
 	case SetQuorum:
 		maps.Copy(w.values, step.Values)
 	case Update:
@@ -354,7 +396,7 @@ func (w *world) checkReached(g *Goal) {
 		w.t.Fatalf("running %q with the members %v and quorum %s; want %q\n%+v", got, w.listed, w.values[quorum], want, Make(g, w.observe(g)))
 	}
 	w.checkSetsReached(g)
-	if p := Make(g, w.observe(g)); len(p.Steps)+len(p.Refusals)+len(p.Drift) > 0 || p.Down || g.Rotation.End && w.spec.Rotation != nil {
+	if p := Make(g, w.observe(g)); len(p.Steps)+len(p.Refusals)+len(p.Drift)+len(p.Effects) > 0 || p.Down != "" || (g.Rotation.End && w.spec.Rotation != nil) {
 		w.t.Fatalf("a second run has the plan %+v", p)
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/vedette-ha/vedette/internal/admin"
 	"github.com/vedette-ha/vedette/internal/drill"
+	"github.com/vedette-ha/vedette/internal/proxymsg"
 )
 
 // clientName is the client name of our connections.
@@ -18,10 +19,7 @@ const clientName = "vedette-drill"
 // facts queries the master for the preflight information that is not in the snapshot.
 func (s *Session) facts(ctx context.Context, m *admin.Master, actions []drill.Action) drill.Facts {
 	f := drill.Facts{AOFEnabled: s.aofEnabled(ctx, m.Addr), Proxy: s.proxy}
-	if v, err := s.d.Any(ctx, "SENTINEL", "MASTER", s.name); err == nil {
-		state, _ := v.Lookup("no-loss-state")
-		f.NoLoss = state.Text() == "safe" || state.Text() == "degraded"
-	}
+	f.NoLoss, f.OverRedis = s.noLossMode(ctx)
 	if v, err := s.d.Data(ctx, m.Addr, "INFO", "replication"); err == nil {
 		f.NeedsAll = f.NoLoss && strings.Contains(v.Text(), fmt.Sprintf("noloss_min_copies:%d\r", 1+len(m.Replicas)))
 	}
@@ -41,6 +39,17 @@ func (s *Session) facts(ctx context.Context, m *admin.Master, actions []drill.Ac
 	}
 	f.Refused = s.deniedCommands(ctx, actions)
 	return f
+}
+
+// noLossMode reports whether no-loss mode is in effect, and whether it is the one over Redis servers.
+func (s *Session) noLossMode(ctx context.Context) (inEffect, overRedis bool) {
+	v, err := s.d.Any(ctx, "SENTINEL", "MASTER", s.name)
+	if err != nil {
+		return false, false
+	}
+	state, _ := v.Lookup("no-loss-state")
+	members, _ := v.Lookup(proxymsg.FieldMembers)
+	return state.Text() == "safe" || state.Text() == "degraded", members.Text() != ""
 }
 
 // isSameHost reports whether a CLIENT INFO reply shows the same IP address at both ends of the

@@ -54,6 +54,9 @@ func (s *Session) round(ctx, work context.Context, sc drill.Scenario, last bool,
 			return false
 		}
 	}
+	if inEffect, overRedis := s.noLossMode(work); inEffect && overRedis && s.proxied != nil {
+		r.Objectives.ProxyNoLoss, r.Objectives.IgnoresDirectLoss = true, !s.o.MaxLostRequired
+	}
 	s.executor.scenario = sc.Name
 	m := drill.New(sc, s.name, start, s.capabilities())
 	zero := s.drive(ctx, work, m)

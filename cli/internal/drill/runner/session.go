@@ -20,20 +20,21 @@ import (
 
 // Options configures a drill.
 type Options struct {
-	Access         admin.Access
-	Scenario       string        // one of drill.Scenarios, or drill.Full
-	MaxOutage      time.Duration // 0 selects drill.DefaultMaxOutage
-	MaxLost        int
-	ClientTimeout  time.Duration // an objective; 0 only compares the pause with drill.DefaultClientTimeout
-	FaultHook      *Hook         // injects the fault; if nil, Redis commands are used
-	HealHook       *Hook         // undoes the fault or restarts the node; may be nil
-	Restarts       bool          // a service manager restarts stopped processes
-	RestartTimeout time.Duration // how long to wait for an external restart
-	Proxy          string        // host:port or NoProxy; "" selects a trusted proxy, if any
-	Writers        int
-	Every          time.Duration // delay between a writer's writes
-	By             string        // user@host
-	Version        string        // Vedette version
+	Access          admin.Access
+	Scenario        string        // one of drill.Scenarios, or drill.Full
+	MaxOutage       time.Duration // 0 selects drill.DefaultMaxOutage
+	MaxLost         int
+	MaxLostRequired bool          // MaxLost also applies to direct connections in no-loss mode over Redis
+	ClientTimeout   time.Duration // an objective; 0 only compares the pause with drill.DefaultClientTimeout
+	FaultHook       *Hook         // injects the fault; if nil, Redis commands are used
+	HealHook        *Hook         // undoes the fault or restarts the node; may be nil
+	Restarts        bool          // a service manager restarts stopped processes
+	RestartTimeout  time.Duration // how long to wait for an external restart
+	Proxy           string        // host:port or NoProxy; "" selects a trusted proxy, if any
+	Writers         int
+	Every           time.Duration // delay between a writer's writes
+	By              string        // user@host
+	Version         string        // Vedette version
 	// Names, if set, replaces addresses with display names. It affects the screen but not the report.
 	Names func(string) string
 	// Disposable skips cleanup if the drill is interrupted.

@@ -56,6 +56,13 @@ no-loss {{ ternary "yes" "no" .Values.noLoss.enabled }}
 {{ include "vedette.server.userConfig" . }}
 {{- end -}}
 
+{{/* Renders "true" if the text of a server.conf has neither the AOF nor save points. */}}
+{{- define "vedette.noPersistence" -}}
+{{- $lines := splitList "\n" . -}}
+{{- $lastSave := regexFindAll "(?m)^save .*$" . -1 | last | toString -}}
+{{- if and (has "appendonly no" $lines) (has $lastSave (list "save \"\"" "save ''")) -}}true{{- end -}}
+{{- end -}}
+
 {{- define "vedette.sentinel.userConfig" -}}
 sentinel resolve-hostnames yes
 sentinel monitor {{ .Values.masterName }} {{ include "vedette.firstServer" . }} 6379 {{ add1 (div .Values.sentinel.replicas 2) }}

@@ -39,6 +39,12 @@ others. This template renders no object.
 {{- end }}
 {{- end }}
 
+{{- $oldConfig := (lookup "v1" "ConfigMap" .Release.Namespace (include "vedette.name" (list . "server"))).data | default dict }}
+{{- $persisted := and $installed $v.server.persistence.enabled (not (include "vedette.noPersistence" (get $oldConfig "server.conf"))) }}
+{{- if and $persisted (include "vedette.noPersistence" (include "vedette.server.config" .)) (not $v.server.allowNoPersistence) }}
+{{- fail "this upgrade would end all persistence: with neither the AOF nor save points, even a graceful restart of all servers loses all data. Keep server.appendonly, give server.config.save a value, or set server.allowNoPersistence=true" }}
+{{- end }}
+
 {{- with $installed }}
 {{- if ne (get .annotations "vedette/master-name") $v.masterName }}
 {{- fail (printf "masterName cannot be changed: the sentinels monitor %s" (get .annotations "vedette/master-name")) }}

@@ -39,6 +39,7 @@ func (r *Round) Check() []Violation {
 		{LostWrite, r.lostWrite()},
 		{AvoidableLoss, r.avoidableLoss()},
 		{UnreportedLoss, r.unreportedLoss()},
+		{KeyReturned, r.keyReturned()},
 		{FalseHealthy, r.falseHealthy()},
 		{NoRecovery, r.noRecovery()},
 	}, func(v Violation) bool { return v.Detail == "" })
@@ -67,7 +68,8 @@ func describe(lost []Write) string {
 }
 
 func (r *Round) lostWrite() string {
-	if lost := r.Lost(); r.NoLoss && len(lost) > 0 {
+	lost := slices.DeleteFunc(r.Lost(), r.Forfeit.covers)
+	if r.NoLoss && !r.LossAccepted && len(lost) > 0 {
 		return describe(lost)
 	}
 	return ""

@@ -26,6 +26,8 @@ const (
 	ReplicaLink     Guarantee = "A replica's link is slow or loses packets"
 	MasterLink      Guarantee = "The master's link loses so many packets, or all large ones, that replication stops"
 	SentinelsStall  Guarantee = "All sentinels stall for seconds, then a replica fails"
+	RequestBlocks   Guarantee = "A client's script or command never ends"
+	ClientExhausts  Guarantee = "A client stops reading, or leaks connections"
 )
 
 // PauseLimits returns the longest pause that each guarantee allows. A test compares it with the manual.
@@ -36,6 +38,7 @@ func PauseLimits() map[Guarantee]time.Duration {
 		OtherFails: time.Second, MasterDiskHangs: 3 * time.Second, ReplicaDisk: 2 * time.Second,
 		Forgotten: time.Second, LinkFails: time.Second, SentinelsStall: time.Second,
 		MasterDiskFails: 2 * time.Second, ProxyLinkFails: time.Second,
+		RequestBlocks: 6 * time.Second, ClientExhausts: time.Second,
 	}
 }
 

@@ -15,6 +15,10 @@ type Round struct {
 	Views    map[string][]View   // by sentinel, oldest first
 	Outages  []Outage
 	Restarts []Restart
+	Deleted  []int // keys that all servers had deleted before the faults
+	Forfeit  Forfeit
+	// LossAccepted is set if the faults left too few voters, and an operator has accepted the loss of data.
+	LossAccepted bool
 
 	FirstFault, Healed time.Time
 	Probes             []Probe // after healing, oldest first

@@ -12,7 +12,7 @@ func diskKinds() []Kind { return []Kind{FullDisk, Delete, PowerCut} }
 // finally the power fails. Only that failure shows whether the files have been rewritten. The round has a
 // random source of its own, so the other rounds of a seed do not depend on it.
 func (p Plan) WithDiskRound(filter Filter) Plan {
-	if p.Mode == Proxy || p.Mode == ProxiedShards {
+	if p.Mode.Proxied() || p.Mode.IsLayout() {
 		return p
 	}
 	s := source{Rand: rand.New(rand.NewPCG(p.Seed, 4)), servers: p.Mode.SetServers(), sentinels: []Target{3, 4, 5}}

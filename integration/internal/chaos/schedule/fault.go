@@ -15,7 +15,7 @@ const (
 )
 
 // A Target names a process: first the servers, by their role at the start of the round, then the sentinels.
-// The servers of a cluster follow these: see [ShardMaster].
+// The servers of a cluster follow these, and then those of a standby site: see [ShardMaster] and [StandbyServer].
 type Target int
 
 // Master is the server that is master at the start of the round.
@@ -35,6 +35,8 @@ func (t Target) String() string {
 	switch {
 	case t == Master:
 		return "master"
+	case t >= StandbyServer(0):
+		return fmt.Sprint("standby", int(t-StandbyServer(0)))
 	case t >= ShardReplica(0):
 		return fmt.Sprint("replica", t.shard())
 	case t >= ShardMaster(0):
@@ -78,7 +80,7 @@ const (
 	WipeMajority Kind = "wipe-majority"
 	Takeover     Kind = "takeover" // WipeMajority, then SENTINEL RAFT TAKEOVER on the survivor
 
-	// For mode Proxy only.
+	// For mode Proxy. Mode Cache also has Planned and Link.
 	Planned Kind = "planned" // SENTINEL FAILOVER
 	Stall   Kind = "stall"   // all sentinels pause for long enough to enter TILT, and then the target is killed
 	Link    Kind = "link"    // like Partition, but the target still reaches all other hosts
@@ -88,7 +90,7 @@ const (
 
 // Kinds lists all kinds.
 func Kinds() []Kind {
-	return slices.Concat(overlappingKinds(), diskKinds(), grayKinds(), proxyKinds(), []Kind{DNSOutage})
+	return slices.Concat(overlappingKinds(), diskKinds(), grayKinds(), proxyKinds(), accidentKinds(), []Kind{DNSOutage, LoseSite})
 }
 
 func proxyKinds() []Kind { return append([]Kind{Planned, Stall, Link, BreakTunnels}, linkKinds()...) }
@@ -108,7 +110,7 @@ type Fault struct {
 	Kind    Kind
 	At, For time.Duration
 	Targets []Target // in start order
-	Peers   []Target // the other side of a partition, or the surviving sentinel
+	Peers   []Target // the other side of a partition, the surviving sentinel, or the one that is asked to fail over
 
 	Later          bool          // At, also of the following faults, is relative to the healing of all earlier ones
 	Files          string        // Delete: a pattern, relative to the data directory
@@ -116,9 +118,12 @@ type Fault struct {
 	Early          bool          // mode Proxy: begins as soon as there is a master, before redundancy is restored
 	BreakAt        time.Duration // mode Proxy: when the tunnels break, counted like At; 0 leaves them alone
 	DNS            DNSFault      // mode Proxy: an outage from before the fault until the deployment has recovered
+	OnLeader       bool          // mode Redis: hits the Raft leader instead of the target
+	OnProxy        bool          // mode Redis: hits the proxy on the target's host
 	OriginalConfig bool          // discard the rewritten configuration file
 	Stagger        time.Duration // delay between starting consecutive targets
 	FsyncDelay     time.Duration
+	Lead           time.Duration // LoseSite: how long the active site outlasts the link
 	IntactPercent  int           // Corrupt: how much of the file is left. If it is even, the rest is zeroed
 	CopyAge        time.Duration // Rollback: how long the process runs after the copy
 	CleanCopy      bool          // Rollback: copy after a graceful stop instead of while running
@@ -130,7 +135,9 @@ func (f Fault) End() time.Duration {
 }
 
 // CutsPower reports whether the targets lose what they have not fsynced.
-func (f Fault) CutsPower() bool { return f.Kind == PowerCut || f.Kind == FullStop && !f.Graceful }
+func (f Fault) CutsPower() bool {
+	return f.Kind == PowerCut || f.Kind == LoseSite || (f.Kind == FullStop && !f.Graceful)
+}
 
 func (f Fault) String() string {
 	text := fmt.Sprint(f.Kind, " ", f.Targets)
@@ -142,12 +149,15 @@ func (f Fault) String() string {
 	add(f.Peers != nil, " | ", f.Peers)
 	add(f.Files != "", " ", f.Files)
 	add(f.For > 0, " for ", f.For)
+	add(f.OnLeader, ", of the Raft leader instead")
+	add(f.OnProxy, ", of its proxy instead")
 	add(f.Early, ", early")
 	add(f.BreakAt > 0 && f.Kind != BreakTunnels, ", tunnels break after ", f.BreakAt-f.At)
 	add(f.DNS != "", ", DNS ", f.DNS)
 	add(f.Graceful, ", graceful")
 	add(f.OriginalConfig, ", original configuration")
 	add(f.Stagger > 0, ", one start every ", f.Stagger)
+	add(f.Lead > 0, ", the link fails ", f.Lead, " earlier")
 	add(f.FsyncDelay > 0, ", delay ", f.FsyncDelay)
 	add(f.Kind == Corrupt, ", ", f.IntactPercent, " % intact")
 	add(f.CopyAge > 0, ", copy aged ", f.CopyAge)

@@ -21,20 +21,33 @@ const (
 	Proxy      Mode = "proxy"      // the reference deployment, with clients behind local proxies
 	// ProxiedShards is the sharded reference deployment with two servers per shard, and clients behind local proxies.
 	ProxiedShards Mode = "shards"
+	Accidents     Mode = "accidents" // like Proxy, but the faults are those of a badly behaved client
+	Cache         Mode = "cache"     // the reference cache
+	Standby       Mode = "standby"   // no-loss mode with a distant standby site
+	Redis         Mode = "redis"     // no-loss mode over Redis servers, with clients behind local proxies
 )
 
 // Modes lists all modes.
 func Modes() []Mode {
-	return []Mode{Default, NoLoss, Witness, Cluster, Supervised, Proxy, ProxiedShards}
+	return []Mode{Default, NoLoss, Witness, Cluster, Supervised, Proxy, ProxiedShards, Accidents, Cache, Standby, Redis}
 }
 
 // Sharded reports whether m runs a Redis Cluster rather than a replica set.
 func (m Mode) Sharded() bool { return m == Cluster || m == Supervised || m == ProxiedShards }
 
+// Proxied reports whether the clients of m are behind local proxies.
+func (m Mode) Proxied() bool { return m == Proxy || m == ProxiedShards || m == Accidents || m == Redis }
+
+// IsLayout reports whether m has a promise of its own, which the last rounds of each seed test.
+func (m Mode) IsLayout() bool { return m == Cache || m == Standby }
+
 // SetServers returns the servers of a mode that is not sharded.
 func (m Mode) SetServers() []Target {
 	if m == Witness {
 		return []Target{Master, 1}
+	}
+	if m == Standby {
+		return []Target{Master, 1, 2, StandbyServer(0), StandbyServer(1)}
 	}
 	return []Target{Master, 1, 2}
 }
@@ -73,6 +86,8 @@ type Round struct {
 	Saves      []Target // servers that run SAVE, one after another, before the faults
 	Faults     []Fault  // ordered by At
 	Migrations []Migration
+	Scenario   Scenario // mode Redis only
+	Lossless   bool     // even asynchronous replication must lose nothing
 }
 
 // Faults counts the faults of all rounds.
@@ -83,11 +98,21 @@ func (p Plan) Faults() (n int) {
 	return n
 }
 
-// Sample returns the plan's first or last round, or a few faults in mode Proxy.
+// Sample returns the plan's first or last round, a few faults in modes Proxy and Redis, or the rounds of a layout's promise.
 func (p Plan) Sample(last bool) Plan {
 	maxFaults := 6 // as many as a round of another mode can have
 	if p.Mode == Proxy {
 		maxFaults = len(openings()[p.Seed%2]) + linkFaultsPerWorld
+	}
+	if p.Mode == Accidents {
+		return p
+	}
+	if p.Mode == Redis {
+		return p.Only(redisSample(last)...)
+	}
+	if p.Mode.IsLayout() {
+		p.Rounds = p.Rounds[randomLayoutRounds:]
+		return p
 	}
 	first := p.Rounds[0]
 	if last {
@@ -122,11 +147,19 @@ func (s source) millis(low, high int) time.Duration {
 
 // Generate returns the plan for a seed.
 func Generate(seed uint64, mode Mode, filter Filter) Plan {
-	if mode == Proxy {
+	switch mode {
+	case Proxy:
 		return generateProxy(seed, filter).withDNSOutages(filter)
-	}
-	if mode == Witness {
+	case Accidents:
+		return generateAccidents(seed, filter)
+	case Redis:
+		return generateRedis(seed, filter)
+	case Witness:
 		return generateWitness(seed, filter)
+	case Cache:
+		return generateCache(seed, filter)
+	case Standby:
+		return generateStandby(seed, filter)
 	}
 	if mode.Sharded() {
 		return generateCluster(seed, mode, filter)

@@ -39,6 +39,7 @@ func registerEvents() {
 		failover.Committed{}, failover.Restored{}, failover.ReplayDone{}, failover.Local{}, failover.ProposalFailed{},
 		failover.Renewed{}, failover.RenewRequest{}, failover.FailoverRequest{}, failover.CheckDone{}, failover.SetScript{},
 		failover.Resolved{}, failover.SetHostnames{}, failover.Look{}, failover.SetTimers{}, failover.Heartbeat{}, failover.Drained{},
+		failover.Draining{}, failover.SavedVotes{}, failover.VoteRequest{}, failover.SupportReply{},
 	} {
 		gob.RegisterName(reflect.TypeOf(ev).Name(), ev)
 	}
