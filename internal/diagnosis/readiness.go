@@ -294,6 +294,8 @@ func (ck *checker) reportIneligible(r *topology.Server) *Finding {
 		return f.advise("Start the other servers of the replica set: data recovered from disk must be compared with a second copy.")
 	case "empty, as the master is":
 		return f.advise("Restore a backup.")
+	case topology.UnfitForgotten:
+		return f.advise("If its host was removed, run vedette apply. Otherwise stop it, or add it to the cluster again with CLUSTER MEET.")
 	case "no Vedette":
 		return f.advise("Add a Vedette server as a replica.")
 	}

@@ -18,6 +18,7 @@ type ShardStanding struct {
 	// reject a delayed command. It is 0 if the node requires no token.
 	Question    uint64
 	NamedOrders bool // the node accepts the NODE option in role assignments
+	Forgotten   bool `json:",omitempty"` // the node is a replica that its master does not know
 }
 
 // SlotWish is a master's request to commit a slot transfer, or a new epoch, to the Raft log.
@@ -63,6 +64,8 @@ func (p *serverParser) cluster(f Field) {
 		p.Shard.NamedOrders = value == "1"
 	case "cluster_alone":
 		p.Shard.Alone = value == "1"
+	case "cluster_forgotten":
+		p.Shard.Forgotten = value == "1"
 	case "cluster_change":
 		p.Shard.Change = uint64(count(value))
 	case "cluster_epoch":

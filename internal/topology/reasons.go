@@ -62,6 +62,8 @@ func (s *Server) WhyUnfit() string {
 		return "it is empty, like the master"
 	case "no Vedette":
 		return "only Vedette servers can be promoted in a supervised cluster"
+	case UnfitForgotten:
+		return "the cluster has forgotten it"
 	case "does not obey the sentinels":
 		return "it is not supervised by the sentinels yet"
 	}

@@ -79,6 +79,7 @@ const (
 const (
 	UnfitAddress    = "not its own address" // see [WrongAddress]
 	UnfitZone       = "standby zone"        // only an operator can promote the replica
+	UnfitForgotten  = "forgotten by the cluster"
 	UnfitBehind     = "lacks newer writes"
 	UnfitDiverged   = "diverged from its master"
 	UnfitNoNewer    = "no newer than the master"

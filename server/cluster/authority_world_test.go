@@ -74,3 +74,33 @@ func TestSentinelsReplaceMajorityOfMasters(t *testing.T) {
 		}
 	}
 }
+
+// A replica that the cluster forgets while it is down learns that when it returns, and keeps knowing it once its master
+// is dead. No other node takes itself for forgotten.
+func TestForgottenReplicaKnowsIt(t *testing.T) {
+	for seed := range uint64(5) {
+		w := newSimulation(t, seed, 6)
+		w.bootstrap(3)
+		master, replica := w.nodes[0], w.nodes[3]
+		id := replica.self.ID
+		expect := func(when string, want *simNode) {
+			w.run(10 * time.Second)
+			for _, m := range w.nodes[1:] {
+				if m.Forgotten() != (m == want) {
+					w.failf("seed %d, %s: m%d has Forgotten %v", seed, when, m.n, m.Forgotten())
+				}
+			}
+		}
+		expect("at first", nil)
+		replica.crash()
+		if err := master.Forget(id); err != nil {
+			t.Fatal(err)
+		}
+		master.runActions()
+		w.run(2 * forgetTTL)
+		replica.start()
+		expect("after its return", replica)
+		master.crash()
+		expect("after the death of its master", replica)
+	}
+}

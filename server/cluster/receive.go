@@ -97,8 +97,17 @@ func (s *State) handleHeartbeat(l *Link, sender *Node, p *wire.Packet) {
 		if s.disputes(s.Node(p.Sender), p) {
 			pong.Marks |= wire.Disputed
 		}
+		if sender == nil && p.Type == wire.Ping {
+			pong.Marks |= wire.Unknown
+		}
 		s.send(l, pong)
 	}
+}
+
+// Forgotten reports whether this node is a replica that its master does not know, as after CLUSTER FORGET. It still
+// replicates, but the other nodes would send it no client if it were promoted.
+func (s *State) Forgotten() bool {
+	return s.self.Master != nil && s.self.Master.marks&wire.Unknown != 0
 }
 
 // learnAddress takes our own IP from the connection that another node opened. The one in nodes.conf may be from

@@ -221,6 +221,9 @@ func (n *Node) AppendInfo(b []byte) []byte {
 	if supervisor != "" {
 		b = info.Append(b, "cluster_sentinels", supervisor)
 	}
+	if n.Forgotten() {
+		b = info.Append(b, "cluster_forgotten", 1)
+	}
 	b = info.Append(b, "cluster_epoch", epoch)
 	if challenge, wanted := n.Question(); wanted {
 		b = info.Append(b, "cluster_question", challenge.UnixMilli())

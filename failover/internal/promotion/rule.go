@@ -30,6 +30,7 @@ const (
 	Alias           Verdict = "known by another address"
 	NotAClusterNode Verdict = "no Vedette"
 	Unsupervised    Verdict = "does not obey the sentinels"
+	Forgotten       Verdict = topology.UnfitForgotten
 	WrongAddress    Verdict = topology.UnfitAddress
 	ForeignServer   Verdict = "another server has its address"
 	OtherSupervisor Verdict = "obeys other sentinels"
@@ -121,6 +122,8 @@ func (j *Judge) Replica(n *monitor.Server, r Request) Verdict {
 		return NotAClusterNode
 	case isShard && n.Info.Shard.Log != j.Replicated().Cluster:
 		return Unsupervised
+	case isShard && n.Info.Shard.Forgotten:
+		return Forgotten
 	case slices.Contains(r.Failed, n.ID.Addr):
 		return FailedAsTarget
 	case !j.matchesRequest(n, r):

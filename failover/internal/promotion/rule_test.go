@@ -1,6 +1,7 @@
 package promotion
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -46,6 +47,21 @@ func TestSelectionExcludes(t *testing.T) {
 		n := healthyReplica(addr2, tt.edit)
 		if got := string(w.Replica(n, Request{Failed: []info.Addr{addr3}})); got != tt.want {
 			t.Errorf("%s: excluded for %q, want %q", tt.name, got, tt.want)
+		}
+	}
+}
+
+// No request promotes a node to which the rest of the cluster would send no client.
+func TestSelectionExcludesAForgottenNode(t *testing.T) {
+	j := newTestJudge()
+	j.Agreed.Shard = &state.Shard{}
+	for _, r := range []Request{{}, {Wanted: state.Wanted{To: addr2}}, {Wanted: state.Wanted{AcceptLoss: true}}} {
+		for fields, want := range map[string]Verdict{"": Eligible, "cluster_forgotten:1\r\n": Forgotten} {
+			n := healthyReplica(addr2, nil)
+			n.Info.Shard = info.ParseServer("cluster_node:"+strings.Repeat("a", 40)+"\r\ncluster_sentinels:c\r\n"+fields, baseTime).Shard
+			if got := j.Replica(n, r); got != want {
+				t.Errorf("with %q and %+v: %q, want %q", fields, r, got, want)
+			}
 		}
 	}
 }

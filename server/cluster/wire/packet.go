@@ -90,6 +90,7 @@ const (
 	Disputed                        // in a PONG: the sender knows of a competing claim to the slots in the PING
 	KeepsSplit                      // the sender supports Split
 	Split                           // the sender claims a slot of the recipient, but has only some of its keys
+	Unknown                         // in a PONG: the sender does not know the node that sent the PING
 )
 
 // Slots is a bitmap of hash slots.
