@@ -85,8 +85,8 @@ func parseAccess(c *cli.Context, nodes ...string) (admin.Access, error) {
 
 func deploymentSettings(c *cli.Context, nodes ...string) (*connSettings, error) {
 	p, source, err := findProfile(c)
-	if source == fromDefault && p.Path == "" && len(nodes)+len(givenSentinels(c)) == 0 {
-		p = checkoutProfile(c)
+	if err == nil && source == fromDefault && p.Path == "" && len(nodes)+len(givenSentinels(c)) == 0 {
+		p, err = checkoutProfile()
 	}
 	s := &connSettings{c: c, profile: p}
 	if source == fromDefault {

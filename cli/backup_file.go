@@ -71,9 +71,9 @@ func openBackupOfSet(c *cli.Context, progress *progressLine) (*backup.Store, err
 	if _, err := os.Stat(name); err == nil || strings.Contains(name, "/") || c.NArg() > 1 || isInEnvironment {
 		return nil, nil
 	}
-	f, dir := fileOfCommand(c)
+	f, dir, err := fileOfCommand(c)
 	if f == nil {
-		return nil, nil
+		return nil, err
 	}
 	set, err := selectBackedUpSet(f, cmp.Or(name, c.String("master")))
 	if err != nil {

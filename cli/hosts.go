@@ -44,30 +44,32 @@ func fileOfProfile(p profile.Profile) *deployfile.File {
 }
 
 // fileOfCommand returns the file that manages a command's deployment and its directory, or nil.
-func fileOfCommand(c *cli.Context) (f *deployfile.File, dir string) {
+func fileOfCommand(c *cli.Context) (f *deployfile.File, dir string, err error) {
 	p, source, _ := findProfile(c) // the command reports an invalid one when it connects
 	if source == fromDefault && p.Path == "" {
-		p = checkoutProfile(c)
+		p, err = checkoutProfile()
 	}
-	return fileOfProfile(p), filepath.Dir(p.Path)
+	return fileOfProfile(p), filepath.Dir(p.Path), err
 }
 
 // checkoutProfile returns the profile of the deployment whose file is in the working directory, or the zero value. Its
-// directory must be private, as none from git is, because the file can make ssh run commands.
-func checkoutProfile(c *cli.Context) profile.Profile {
+// directory must be private, as none from git is, because the file can make ssh run commands. It is an error if the
+// hosts have that directory and this checkout does not, since the default sentinel would say nothing about them.
+func checkoutProfile() (profile.Profile, error) {
 	f, err := readDeploymentFile(deployfile.Name)
 	if err != nil {
-		return profile.Profile{}
+		return profile.Profile{}, nil
 	}
 	dir := cmp.Or(f.Directory, deployfile.DefaultDirectory)
 	p, err := profile.Load(filepath.Join(dir, bundle.ProfileFile))
 	if stat, statErr := os.Stat(dir); err == nil && statErr == nil && stat.Mode().Perm()&0o077 == 0 {
-		return p
+		return p, nil
 	}
 	if len(f.Operators) > 0 {
-		hintOnFailure(c, fmt.Sprintf("%s has no profile for %s; vedette apply --dry-run fetches it", dir, deployfile.Name))
+		return profile.Profile{}, fmt.Errorf("this checkout has no credentials for the deployment in %s. Fetch them into %s with: vedette apply --dry-run\n"+
+			"For another deployment, pass --sentinel or --profile", deployfile.Name, dir)
 	}
-	return profile.Profile{}
+	return profile.Profile{}, nil
 }
 
 // routeKey is the key of App.Metadata under which routeOf keeps its result.

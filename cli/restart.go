@@ -116,7 +116,7 @@ func serviceManager(c *cli.Context) (rolling.Manager, error) {
 	case user != "" && service.CheckInert("user name", user) != nil:
 		return nil, service.CheckInert("user name", user)
 	}
-	file, _ := fileOfCommand(c)
+	file, _, _ := fileOfCommand(c)
 	return rolling.Systemd(func(ctx context.Context, name string) *host.Host {
 		if service.IsLocal(ctx, name) {
 			return hostPool(c).Host(host.Address{})

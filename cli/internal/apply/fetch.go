@@ -27,20 +27,22 @@ type FetchOptions struct {
 	Locations []string
 }
 
-// Fetch brings the deployment directory up to date from the members or, if none has a copy, from the backups. It does
-// nothing for an existing directory unless that or the file has operators. The caller has locked the directory.
+// Fetch brings the deployment directory up to date from the members and, unless each has a copy, from the backups. It
+// does nothing for an existing directory unless that or the file has operators. The caller has locked the directory.
 func (t *Team) Fetch(ctx context.Context, o FetchOptions) error {
-	local, err := sharedFiles(t.Dir)
-	if err != nil {
+	described := operators.Files{}
+	if err := cmp.Or(addSharedFiles(described, t.Dir, RecordFile), addSharedFiles(described, t.Dir, bundle.SpecFile)); err != nil {
 		return err
 	}
-	record, id := recordIn(local), deploymentIn(local)
+	record, id := recordIn(described), deploymentIn(described)
 	if id != "" && len(t.File.Operators)+len(record.Operators) == 0 {
 		return nil
 	}
 	o.Listed, o.Known, o.Deployment, o.Number = t.File.Operators, record.Operators, id, loadLocalCopy(t.Dir, nil).Number
 	offers := t.offersOfMembers(ctx)
-	if len(t.File.Operators) > 0 && !slices.ContainsFunc(offers, func(offer plan.Offer) bool { return offer.Fault == "" }) {
+	// The members that are missing may be the only ones that had the newest copy.
+	isIncomplete := len(offers) < len(t.File.Hosts) || slices.ContainsFunc(offers, func(offer plan.Offer) bool { return offer.Fault != "" })
+	if len(t.File.Operators) > 0 && isIncomplete {
 		offers = append(offers, t.offersOfBackups(ctx, o.Locations)...)
 	}
 	newest, err := o.Choose(offers)
@@ -54,7 +56,7 @@ func (t *Team) Fetch(ctx context.Context, o FetchOptions) error {
 	if err := t.identify(readers); err != nil || newest == nil {
 		return err
 	}
-	return t.install(newest, local)
+	return t.install(newest)
 }
 
 func recordIn(files operators.Files) (r plan.Record) {
@@ -114,7 +116,7 @@ func (t *Team) offersOfMembers(ctx context.Context) []plan.Offer {
 }
 
 func (t *Team) offersOfBackups(ctx context.Context, locations []string) (offers []plan.Offer) {
-	ctx, cancel := context.WithTimeout(ctx, shareTimeout)
+	ctx, cancel := withShareTimeout(ctx)
 	defer cancel()
 	var failures []string
 	for _, set := range t.File.Sets() {
@@ -150,7 +152,7 @@ func (t *Team) offersOfBackups(ctx context.Context, locations []string) (offers 
 
 // install replaces the directory's files with those of a copy. The copy itself comes last, so that an interrupted
 // installation is repeated.
-func (t *Team) install(offer *plan.Offer, local operators.Files) error {
+func (t *Team) install(offer *plan.Offer) error {
 	if !t.identity.In(offer.Operators) {
 		name := t.File.Operators[slices.IndexFunc(t.File.Operators, func(k operators.Key) bool { return k.Public == t.identity.Public })].Name()
 		return fmt.Errorf("the deployment directory is not encrypted for your key yet. Ask %v to run: vedette apply --accept %s", offer.Signer.Name(), plan.AddOperator.Of(name))
@@ -160,11 +162,15 @@ func (t *Team) install(offer *plan.Offer, local operators.Files) error {
 	if err != nil {
 		return fmt.Errorf("decrypt the copy in %s: %w", offer.Place, err)
 	}
-	if recordIn(files).Stamp.Generation < recordIn(local).Stamp.Generation { // the directory was used without operators since
-		return nil
+	local, err := sharedFiles(t.Dir)
+	if err != nil {
+		return err
+	}
+	if own := recordIn(local); len(own.Operators) == 0 && own.Stamp.Generation > recordIn(files).Stamp.Generation {
+		return nil // the directory was used without operators since
 	}
 	changes := operators.Files{}
-	if len(local) > 0 && !sameSecrets(local, loadLocalCopy(t.Dir, t.identity).files) {
+	if len(local) > 0 && (!sameSecrets(local, loadLocalCopy(t.Dir, t.identity).files) || !hasBackupKeysOf(files, local)) {
 		aside := filepath.Join(supersededDir, time.Now().UTC().Format("20060102T150405"))
 		for name, contents := range local {
 			changes[filepath.Join(aside, name)] = contents
@@ -172,7 +178,7 @@ func (t *Team) install(offer *plan.Offer, local operators.Files) error {
 		if err := bundle.WriteFiles(t.Dir, changes); err != nil {
 			return err
 		}
-		t.Progress(fmt.Sprintf("Warning: %s had changes that no vedette apply has stored. It is kept as %s.", t.Dir, filepath.Join(t.Dir, aside)))
+		t.Progress(fmt.Sprintf("Warning: %s had changes that the newest copy lacks. It is kept as %s.", t.Dir, filepath.Join(t.Dir, aside)))
 	}
 	for name := range local {
 		if _, stays := files[name]; !stays {

@@ -46,7 +46,7 @@ func (e *executor) lock(ctx context.Context) (acquired bool, err error) {
 		if lost, held := l.lost[on.Name]; on.Role != plan.Member || e.state.Hosts[on.Name].Machine == "" || held && len(lost) == 0 {
 			continue
 		}
-		holdCtx, cancel := context.WithCancel(ctx)
+		holdCtx, cancel := context.WithCancel(context.WithoutCancel(ctx)) // an interrupted run still stores its copy
 		locked, lost := make(chan struct{}), make(chan error, 1)
 		l.cancels, l.lost[on.Name], acquired = append(l.cancels, cancel), lost, true
 		member := e.host(on.Host)
@@ -56,6 +56,8 @@ func (e *executor) lock(ctx context.Context) (acquired bool, err error) {
 			e.touch(on.Name)
 			continue
 		case err = <-lost:
+		case <-ctx.Done():
+			return false, errInterrupted
 		case <-time.After(scriptTimeout):
 		}
 		if other, ok := errors.AsType[host.LockedError](err); ok {

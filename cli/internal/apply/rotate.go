@@ -15,7 +15,8 @@ import (
 
 // Rotate runs one part of a rotation.
 func (e *executor) Rotate(ctx context.Context, step plan.Step) error {
-	r, err := rotate.Open(ctx, e.dir, rotate.Options{Kind: e.Rotation.Kind, Wait: min(e.Wait, briefWait), Force: e.AcceptsAny(plan.LockOut), Progress: e.detail})
+	r, err := rotate.Open(ctx, e.dir, rotate.Options{Kind: e.Rotation.Kind, Wait: min(e.Wait, briefWait),
+		Force: e.Accepts(plan.LockOut, ""), Without: e.lockedOut(ctx), Progress: e.detail})
 	if err != nil {
 		return err
 	}
@@ -24,6 +25,23 @@ func (e *executor) Rotate(ctx context.Context, step plan.Step) error {
 		err = fmt.Errorf("%w\nAdd its host to the file, install the new bundle from %s there yourself, or add --accept lock-out:HOST", err, e.dir.File("bundles"))
 	}
 	return err
+}
+
+// lockedOut returns what runs on the hosts that the operator has given up. The sentinels know a proxy by its address.
+func (e *executor) lockedOut(ctx context.Context) (x rotate.Excluded) {
+	names := e.Subjects(plan.LockOut)
+	for _, name := range names {
+		x.Hosts = append(x.Hosts, name)
+		if ip := e.router.Resolve(ctx, name); ip != nil {
+			x.Hosts = append(x.Hosts, ip.String())
+		}
+	}
+	for _, set := range e.File.Sets() {
+		if set.Backup != nil && slices.Contains(names, set.Backup.Host.Name) {
+			x.Backups = append(x.Backups, set.Name)
+		}
+	}
+	return x
 }
 
 // RotateOptions configure [Rotate].

@@ -81,6 +81,11 @@ func (e *executor) install(ctx context.Context, on plan.Placement, flags ...stri
 			return err
 		}
 	}
+	if kind == plan.Backup {
+		if err := e.shareBackupKey(ctx, cmp.Or(set, e.dir.Spec.Master)); err != nil {
+			return err
+		}
+	}
 	flags = append(flags, "--wait", e.Wait.String())
 	if on.NAT {
 		flags = append(flags, "--nat")

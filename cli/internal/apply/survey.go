@@ -65,7 +65,7 @@ func readFact(s *plan.Survey, id, line string, earliest, latest time.Time) {
 	key, value, _ := strings.Cut(line, " ")
 	first, rest, _ := strings.Cut(value, " ")
 	if text := map[string]*string{"machine": &s.Machine, "binary": &s.Binary, "version": &s.Version, "digest": &s.Digest, "rebuild": &s.Rebuild,
-		"data-directory": &s.DataDirectory, "data-obstacle": &s.DataObstacle}[key]; text != nil {
+		"copy-digest": &s.CopyDigest, "data-directory": &s.DataDirectory, "data-obstacle": &s.DataObstacle}[key]; text != nil {
 		*text = value
 	}
 	if flag := map[string]*bool{"systemd": &s.Systemd, "dpkg": &s.Dpkg, "configured": &s.Configured, "foreign": &s.Foreign, "data": &s.HasData}[line]; flag != nil {

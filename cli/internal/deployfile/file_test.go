@@ -104,6 +104,7 @@ func TestErrorsNameTheLine(t *testing.T) {
 		{"hosts:", "operators: [alice]\nhosts:", "line 1: expected a public key"},
 		{"hosts:", "deleted-lines: undo\nhosts:", "expected keep or revert"},
 		{"    users:", "    metrics-port: 6380\n    users:", "port 6380, which is not available"},
+		{"app1.example.com", "{host: app1, container-address: 'fe80::1'}", "line 2: expected the IP address of the containers' bridge"},
 		{"app1.example.com", "{host: app1, container-address: 0.0.0.0}", "line 2: expected the IP address of the containers' bridge"},
 		{"4gb", "lots", `line 5: maxmemory cannot be "lots"`},
 		{"4gb", "", "line 5: the value is missing"},

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"bytes"
 	"context"
+	"crypto/sha256"
 	"fmt"
 	"io"
 	"io/fs"
@@ -15,6 +16,15 @@ import (
 func (h *Host) WriteFile(ctx context.Context, path string, contents []byte) error {
 	return h.exec(ctx, bytes.NewReader(contents), nil, script("write", path, strconv.Itoa(len(contents)))...)
 }
+
+// ReplaceFile is like WriteFile, but fails if the file exists with other contents than those of a [Digest] or the new
+// ones.
+func (h *Host) ReplaceFile(ctx context.Context, path, digest string, contents []byte) error {
+	return h.exec(ctx, bytes.NewReader(contents), nil, script("write", path, strconv.Itoa(len(contents)), digest)...)
+}
+
+// Digest returns the SHA-256 of a file's contents, as sha256sum prints it.
+func Digest(contents []byte) string { return fmt.Sprintf("%x", sha256.Sum256(contents)) }
 
 // Remove deletes a file, if it exists.
 func (h *Host) Remove(ctx context.Context, path string) error {

@@ -43,7 +43,9 @@ func (p *Pool) Host(a Address) *Host {
 	if p.conns == nil {
 		p.conns = map[Address]*connection{}
 	}
-	p.conns[a] = cmp.Or(p.conns[a], &connection{Address: a})
+	if p.conns[a] == nil {
+		p.conns[a] = newConnection(a)
+	}
 	return &Host{conn: p.conns[a]}
 }
 

@@ -4,11 +4,13 @@ import (
 	"context"
 	"errors"
 	"io"
+	"net"
 	"os"
 	"os/exec"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/vedette-ha/vedette/internal/testsupport/skip"
 )
@@ -34,6 +36,33 @@ func TestArgumentsStayText(t *testing.T) {
 		script("run", append([]string{"sh", "-ec", `printf '%s\n' "$@"; cat; echo reason >&2; false; echo unreached`, "sh"}, want[:len(want)-1]...)...)...)
 	if err == nil || err.Error() != "reason" || !slices.Equal(got, want) {
 		t.Errorf("%q, %v", got, err)
+	}
+}
+
+// A wait that runs no program must survive a restart of the jump host.
+func TestDialReopensAConnectionThatHasEnded(t *testing.T) {
+	h, router := local(t), new(Router)
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	addr := listener.Addr().String()
+	listener.Close()
+	router.Add("127.0.0.1", h, false)
+	router.noteDirect(false, addr)
+	m, err := h.conn.connect(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	m.input.Close()
+	<-m.done
+	if _, err := router.Dial(t.Context(), "tcp", addr); err == nil {
+		t.Fatal("connected to a closed port")
+	}
+	for deadline := time.Now().Add(time.Minute); h.conn.running() == nil; time.Sleep(10 * time.Millisecond) {
+		if time.Now().After(deadline) {
+			t.Fatal("ssh has not connected again")
+		}
 	}
 }
 

@@ -46,11 +46,14 @@ func (r *Router) Add(name string, h *Host, nat bool) {
 // directTimeout is how long a direct connection may take if ssh offers another way.
 const directTimeout = 700 * time.Millisecond
 
-// Dial is a [net.Dialer.DialContext]. It opens no ssh connection, because its callers have short deadlines. An
+// Dial is a [net.Dialer.DialContext]. It waits for no ssh connection, because its callers have short deadlines. An
 // error of a forwarded connection appears when that is first used.
 func (r *Router) Dial(ctx context.Context, network, addr string) (net.Conn, error) {
 	via, target := r.wayTo(addr)
 	worked, known := r.lastDirect(addr)
+	if via == nil && known && !worked {
+		r.reopen()
+	}
 	var dialer net.Dialer
 	switch {
 	case via == nil, worked, network != "tcp":
@@ -81,6 +84,15 @@ func (r *Router) Dial(ctx context.Context, network, addr string) (net.Conn, erro
 	return conn, nil
 }
 
+// reopen replaces the ssh connections that have ended, as all do when a jump host restarts.
+func (r *Router) reopen() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, h := range r.hosts {
+		h.conn.reopen()
+	}
+}
+
 // isSilent reports whether addr has just failed to respond, and ssh does not reach its host either.
 func (r *Router) isSilent(addr string) bool {
 	r.mu.Lock()
@@ -99,29 +111,36 @@ func (r *Router) noteSilence(addr string) {
 // resolveTimeout allows for two attempts of a host's resolver.
 const resolveTimeout = 12 * time.Second
 
-// resolve returns an address as the other hosts see it, with which cluster nodes meet. Its IP is nil if none knows.
+// resolve is like [Router.Resolve] for an address. Cluster nodes meet at its result.
 func (r *Router) resolve(ctx context.Context, addr string) net.Addr {
 	name, port, _ := net.SplitHostPort(addr)
-	resolved := &net.TCPAddr{IP: net.ParseIP(name)}
+	resolved := &net.TCPAddr{IP: r.Resolve(ctx, name)}
 	resolved.Port, _ = strconv.Atoi(port)
+	return resolved
+}
+
+// Resolve returns the IP address of a host as the other hosts see it, or nil if none knows.
+func (r *Router) Resolve(ctx context.Context, name string) net.IP {
+	ip := net.ParseIP(name)
 	r.mu.Lock()
-	if resolved.IP == nil {
-		resolved.IP = r.ips[name]
+	if ip == nil {
+		ip = r.ips[name]
 	}
 	hosts := maps.Clone(r.hosts)
 	r.mu.Unlock()
 	ctx, cancel := context.WithTimeout(ctx, resolveTimeout)
 	defer cancel()
 	for other, h := range hosts {
-		if resolved.IP == nil && other != name && h.conn.running() != nil { // a host may resolve its own name to loopback
+		if ip == nil && other != name && h.conn.running() != nil { // a host may resolve its own name to loopback
 			lines, _ := h.collect(ctx, nil, script("resolve", name)...)
-			resolved.IP = net.ParseIP(field(lines, "address "))
+			if ip = net.ParseIP(field(lines, "address ")); ip != nil {
+				r.mu.Lock()
+				r.ips[name] = ip
+				r.mu.Unlock()
+			}
 		}
 	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.ips[name] = resolved.IP
-	return resolved
+	return ip
 }
 
 func (r *Router) lastDirect(addr string) (worked, known bool) {

@@ -50,11 +50,21 @@ func (a Address) ssh(ctx context.Context, options []string, command ...string) *
 type connection struct {
 	Address
 	master atomic.Pointer[master] // written under mu
+	// reopenAt is the earliest time for the next attempt in the background, which ends with lifetime.
+	reopenAt atomic.Pointer[time.Time]
+	lifetime context.Context
+	end      context.CancelFunc
 
 	mu sync.Mutex // guards what follows; held while it connects, so that others wait for it
 	// A login that has failed slowly is not repeated before retryAt.
 	failure error
 	retryAt time.Time
+}
+
+func newConnection(a Address) *connection {
+	c := &connection{Address: a}
+	c.lifetime, c.end = context.WithCancel(context.Background())
+	return c
 }
 
 // An attempt that fails after slowFailure has timed out. Repeating it within retryDelay would only cost that time again.
@@ -117,6 +127,18 @@ func (c *connection) connect(ctx context.Context) (*master, error) {
 	return m, nil
 }
 
+// reopenInterval stays below the six connections in 30 s that ufw limit allows.
+const reopenInterval = 10 * time.Second
+
+// reopen connects again in the background, if a connection has ended.
+func (c *connection) reopen() {
+	due, next := c.reopenAt.Load(), time.Now().Add(reopenInterval)
+	hasEnded := c.master.Load() != nil && c.running() == nil
+	if hasEnded && (due == nil || time.Now().After(*due)) && c.reopenAt.CompareAndSwap(due, &next) {
+		go c.connect(c.lifetime) // a later command reports a failure
+	}
+}
+
 // userMultiplexes reports whether the user's configuration has a master of its own. It may be the only way to log
 // in without a prompt.
 func (c *connection) userMultiplexes(ctx context.Context) bool {
@@ -177,6 +199,7 @@ func (c *connection) running() *master {
 const closeTimeout = 500 * time.Millisecond
 
 func (c *connection) close() {
+	c.end()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if m := c.master.Load(); m != nil {

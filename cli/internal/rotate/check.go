@@ -64,7 +64,7 @@ func (r *Rotator) connect(ctx context.Context) error {
 		switch host, _, _ := net.SplitHostPort(addr); {
 		case slices.Contains(spec.Retired, host):
 			return fmt.Errorf("the sentinels still list the retired host %s; first run vedette apply, or vedette init --remove %[1]s", host)
-		case !r.Force && !slices.Contains(r.servers(), addr) && !slices.Contains(r.sentinels(), addr):
+		case !r.Force && !r.Without.has(addr) && !slices.Contains(r.servers(), addr) && !slices.Contains(r.sentinels(), addr):
 			return fmt.Errorf("the sentinels list %s, which is not in %s and would be locked out; remove it, or add --force and update it yourself", addr, r.dir.Path)
 		}
 	}
@@ -137,6 +137,9 @@ func (r *Rotator) Lagging(ctx context.Context) (l Lagging, err error) {
 	}
 	l.Proxies, l.Reasons = len(proxies) > 0, append(l.Reasons, proxies...)
 	for _, g := range r.groups {
+		if slices.Contains(r.Without.Backups, g.Name) {
+			continue
+		}
 		backup, err := r.laggingBackup(ctx, g.Name)
 		if err != nil {
 			return l, err
@@ -189,7 +192,7 @@ func (r *Rotator) laggingProxies(ctx context.Context) (reasons []string, err err
 			field := func(name string) string { v, _ := p.Lookup(name); return v.Text() }
 			id, at := field("id"), net.JoinHostPort(field("ip"), field("port"))
 			present[at], embedded[id] = true, embedded[id] || field("sentinel") != ""
-			if lag := r.lag(int(info.Int(field("bundle-serial"), 0))); lag != "" {
+			if lag := r.lag(int(info.Int(field("bundle-serial"), 0))); lag != "" && !r.Without.has(at) {
 				byID[id] = "the proxy " + admin.Printable(at) + lag
 			}
 		}
@@ -204,7 +207,7 @@ func (r *Rotator) laggingProxies(ctx context.Context) (reasons []string, err err
 	}
 	if m := spec.Instances()[0].MasterIn(r.live.Inspect(ctx)); m != nil {
 		for _, p := range m.GoneProxies {
-			if p.Sentinel == "" && !present[p.Addr] {
+			if p.Sentinel == "" && !present[p.Addr] && !r.Without.has(p.Addr) {
 				reasons = append(reasons, "the proxy "+admin.Printable(p.Addr)+" is down")
 			}
 		}

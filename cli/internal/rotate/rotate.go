@@ -7,6 +7,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
+	"slices"
 	"strings"
 	"time"
 
@@ -24,7 +26,19 @@ type Options struct {
 	Wait time.Duration // limit for processes to load what has been installed
 	// Force continues without the proxies, the backup host and the processes that are not in the directory.
 	Force    bool
+	Without  Excluded
 	Progress func(line string)
+}
+
+// Excluded names what a rotation continues without, even without Force.
+type Excluded struct {
+	Hosts   []string // as the sentinels list them; for their proxies, and processes that are not in the directory
+	Backups []string // names of sets
+}
+
+func (x Excluded) has(addr string) bool {
+	host, _, _ := net.SplitHostPort(addr)
+	return slices.Contains(x.Hosts, host)
 }
 
 // LaggingError is the refusal to begin a step before the previous one has arrived everywhere.

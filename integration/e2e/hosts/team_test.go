@@ -80,6 +80,9 @@ func TestTeam(t *testing.T) {
 	})
 	m.Step("add an operator", func(*testing.T, *hosts.Fleet) {
 		m.commit(both)
+		for _, command := range []string{"status", "restore orders", "failover"} {
+			m.Fails(fresh("bob", "vedette "+command+" 2>&1 | head -1; false"), "vedette apply --dry-run")
+		}
 		m.Fails(fresh("bob", "vedette apply --yes"), "not encrypted for your key", "--accept add-operator:bob")
 		m.Fails(as("alice", "vedette apply --yes --force"), "--accept add-operator:bob", "Nothing was changed")
 		m.Run(as("alice", confirmed(harness.CodeOf(t, "how-to/team.md", "Listing the operators", ""))))

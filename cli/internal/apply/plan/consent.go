@@ -72,9 +72,14 @@ func (c *Consent) Accepts(loss Loss, subject string) bool {
 	return c.Force && (loss == RemoveSet || !c.forcesRemoval)
 }
 
-// AcceptsAny is like Accepts for an unknown subject.
-func (c *Consent) AcceptsAny(loss Loss) bool {
-	return c.Accepts(loss, "") || slices.ContainsFunc(c.Accept, func(id string) bool { return strings.HasPrefix(id, loss.Of("")) })
+// Subjects returns those for which the operator has accepted a loss by name.
+func (c *Consent) Subjects(loss Loss) (subjects []string) {
+	for _, id := range c.Accept {
+		if subject, found := strings.CutPrefix(id, loss.Of("")); found {
+			subjects = append(subjects, subject)
+		}
+	}
+	return subjects
 }
 
 // cause adds an effect to the plan. Until that is accepted, no step may run.

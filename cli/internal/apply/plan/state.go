@@ -220,7 +220,8 @@ type Survey struct {
 	Foreign    bool               // it is a member of another deployment
 	Rebuild    string             // [bundle.Spec.Rebuild] of its member bundle
 	Stamp      Stamp
-	Copy       int // the number of its copy of the directory, or 0
+	Copy       int    // the number of its copy of the directory, or 0
+	CopyDigest string // of that file, even if it is damaged or of another deployment
 
 	DataDirectory string // that is mounted on the usual one, or ""
 	DataObstacle  string // why the file's cannot be

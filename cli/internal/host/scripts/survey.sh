@@ -94,7 +94,10 @@ elif [ "$wanted_dir" != "$mounted" ] && [ "$wanted_dir" ] && [ "$wanted_dir" != 
 	echo "data-obstacle $wanted_dir is not empty"
 fi
 [ "$wanted_dir" = "$mounted" ] || du -sk $server_dir/ 2>/dev/null | awk '{print "data-size", $1}'
-sed -n "2{s/^/copy /p;q}" /etc/vedette-operators/directory 2>/dev/null
+if [ -f /etc/vedette-operators/directory ]; then # the digest first, so that it is never that of a later copy
+	echo "copy-digest $(sha256sum </etc/vedette-operators/directory | cut -d " " -f 1)"
+	sed -n "2{s/^/copy /p;q}" /etc/vedette-operators/directory
+fi
 
 data=${wanted_dir:-$server_dir}
 [ "$mounted" ] && [ -z "$wanted_dir" ] && data=/var/lib
