@@ -130,6 +130,24 @@ func TestApplySettingsAndCredentials(t *testing.T) {
 	f.Step("uninstall", applyUninstall)
 }
 
+// Consent to lock out one host waives no other proxy.
+func TestLockOutNamesEachHost(t *testing.T) {
+	tier.Need(t, tier.Full)
+	hosts.Need(t)
+	harness.Alone(t)
+	f := installByApply(t)
+	f.Add("app2")
+	f.Run(strings.Replace(hosts.InstallApplication, "app1", "app2", 1))
+	f.PowerOff("app1")
+	const rotate = "vedette apply --yes --wait 20s --rotate ca --accept lock-out:app1"
+	const hasOldCertificate = "cmp client.crt vedette-deploy/application/tls/client.crt"
+	f.Run("cp vedette-deploy/application/tls/client.crt .")
+	f.Fails(rotate, "not everything has received the previous step", "the proxy "+f.IP("app2"))
+	f.Run(hasOldCertificate)
+	f.Fails(rotate+" --accept lock-out:"+f.IP("app2"), "1 step is blocked", "app1")
+	f.Fails(hasOldCertificate, "differ")
+}
+
 func applySettings(_ *testing.T, f *hosts.Fleet) {
 	const asReports = "vedette cli -e -h 10.0.0.2 -p 6380 --user reports --password-file vedette-deploy/users/reports.password "
 	edit(f, "maxmemory: 1gb", "maxmemory: 900mb, appendonly: yes, failover-timeout: 50000")
