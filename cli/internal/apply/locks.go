@@ -61,7 +61,7 @@ func (e *executor) lock(ctx context.Context) (acquired bool, err error) {
 		case <-time.After(scriptTimeout):
 		}
 		if other, ok := errors.AsType[host.LockedError](err); ok {
-			return false, fmt.Errorf("another vedette apply is changing %s: that of %s. Its lock ends with it", on.Name, other.Holder)
+			return false, fmt.Errorf("another vedette apply is changing %s: that of %s. Its lock ends with it, or a minute after its connection", on.Name, other.Holder)
 		}
 		return false, fmt.Errorf("lock %s: %w", on.Name, cmp.Or(err, errors.New("no reply")))
 	}

@@ -235,7 +235,10 @@ func (t *tail) String() string {
 // explain returns the error of a program that has failed with err.
 func (a Address) explain(stderr string, err error) error {
 	text := strings.TrimSpace(strings.ReplaceAll(stderr, "\r", ""))
+	exit, _ := errors.AsType[*exec.ExitError](err)
 	switch {
+	case text == "" && exit != nil && exit.ExitCode() == 255 && a.Destination != "":
+		return errors.New("the ssh connection has ended")
 	case text == "":
 		return err
 	case strings.Contains(text, "Host key verification failed"):

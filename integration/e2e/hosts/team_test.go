@@ -194,6 +194,29 @@ sets: {mymaster: {settings: {databases: 32}}}`), 0o644))
 	f.Run("vedette uninstall --all-hosts --purge --yes", `test -z "$(ls -A hosts/10.0.0.2/var/data)" -a ! -e hosts/10.0.0.2/etc/systemd/system/var-lib-vedette.mount`)
 }
 
+// One commit gives the hosts zones and rules, the next renames them, and the last reverts both.
+func TestZonesComeAndGo(t *testing.T) {
+	tier.Need(t, tier.Full)
+	hosts.Need(t)
+	harness.Alone(t)
+	f := hosts.New(t)
+	f.Boot("10.0.0.1", "10.0.0.2", "10.0.0.3")
+	commit := func(zones [3]string, settings string) {
+		f.Check(os.WriteFile(f.Dir+"/vedette.yaml", fmt.Appendf(nil, "deleted-lines: revert\nhosts: [10.0.0.1%s, 10.0.0.2%s, 10.0.0.3%s]\nsets: {m: {settings: {%s}}}",
+			zones[0], zones[1], zones[2], settings), 0o644))
+	}
+	const apply = "vedette apply --yes --wait 40s"
+	commit([3]string{"@a", "@b", "@c"}, `only-zones: "a,b", no-loss-other-zone: yes`)
+	applied(f, apply)
+	commit([3]string{"@x", "@y", "@z"}, `only-zones: "x,y", no-loss-other-zone: yes`)
+	applied(f, apply, `"a,b,x,y"`)
+	commit([3]string{}, "no-loss-other-zone: yes")
+	f.Fails(apply, "not in two zones", "Nothing was changed")
+	commit([3]string{}, "")
+	applied(f, apply)
+	f.Run("vedette failover --yes --to 10.0.0.3:6379")
+}
+
 // The previous release is refused for a feature that it lacks, and no host is changed. dpkg's lock only delays a package.
 func TestRollbackIsRefusedUntouched(t *testing.T) {
 	tier.Need(t, tier.Full)

@@ -154,7 +154,7 @@ func (p *planner) checkPreference(set deployfile.Set) {
 	case set.Cache:
 	case before > 2 && after == 2 && set.Settings["no-loss-prefer"] == "":
 		p.refuse("with two data hosts, choose what happens while one is down: the setting no-loss-prefer: consistency continues with one copy, and safety stops writes")
-	case after > 2 && cmp.Or(set.Settings["no-loss-prefer"], prefer) == "consistency":
+	case after > 2 && cmp.Or(p.wantedValues(set)[setting("no-loss-prefer")], prefer) == "consistency":
 		p.note("With no-loss-prefer consistency, writes may have only one copy. To require two, add the setting no-loss-prefer: safety.")
 	}
 }

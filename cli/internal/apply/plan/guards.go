@@ -21,6 +21,7 @@ import (
 func (p *planner) judgeValues(set deployfile.Set, changes map[desired.Item]string) {
 	settings := settingsOf(changes)
 	p.judgeUsage(set, maps.Clone(settings))
+	p.judgeZones(set, settings)
 	if !set.Cache && desired.EndsPersistence(settingsOf(p.s.liveSet(set.Name).Values), settings) {
 		p.cause(EndPersistence, set.Name, "ends all persistence of %s: %s; to avoid that, %s", set.Name, desired.NoPersistence, desired.KeepPersistence)
 	}

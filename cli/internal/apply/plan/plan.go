@@ -124,6 +124,7 @@ func Make(g *Goal, s *State) Plan {
 	p.refreshMembers()
 	p.joinShards()
 	p.setValues(true)
+	p.bridgeZoneRules()
 	p.removeMembers()
 	p.renewOutsiders()
 	p.downgrade()

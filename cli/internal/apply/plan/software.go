@@ -76,7 +76,10 @@ func (p *planner) isStale(on Placement, process string) bool {
 // restartMembers completes one host before it touches the next, so that a bad version stops at the first.
 func (p *planner) restartMembers() {
 	begun := func(on Placement) bool { return p.hasUnit(on, func(u Unit) bool { return u.Stale != "" }) }
-	for _, on := range sorted(p.members(), func(on Placement) int { return 2*bit.Of(!begun(on)) + bit.Of(p.masters[on.Name]) }) {
+	rank := func(on Placement) int {
+		return 4*bit.Of(!begun(on)) + 2*bit.Of(p.becomesStandby(on)) + bit.Of(p.masters[on.Name])
+	}
+	for _, on := range sorted(p.members(), rank) {
 		if p.s.FormerName(on.Name) != "" || slices.Contains(p.installed, on.Name) {
 			continue
 		}
@@ -120,16 +123,11 @@ func (p *planner) restartProcesses(on Placement) {
 }
 
 func (p *planner) rezone(on Placement) (planned bool) {
-	live, known := "", false
-	if p.s.Live != nil {
-		live, known = p.s.Live.Zones[on.Name]
-	}
-	differs := known && live != on.Zone
-	if slices.Contains(p.record.Rezone, on.Name) && !on.Manual || differs && p.g.Overwrite {
+	if p.needsRezoning(on) {
 		p.add(Step{Action: Rezone, On: on, Process: service.Sentinel, Vacates: on.Name}, on.Zone)
 		return true
 	}
-	if differs {
+	if live, known := p.liveZone(on); known && live != on.Zone {
 		p.Drift = append(p.Drift, Drift{Item: "zone of " + on.Name, Live: &live, File: &on.Zone})
 	}
 	return false

@@ -30,13 +30,13 @@ func (d Drift) String() string {
 }
 
 // relaxes reports whether a value lets writes continue with fewer replicas, which a removal or a restart may need,
-// makes room for the keys of a shard that is removed, or is in the way of a rollback.
+// makes room for the keys of a shard that is removed, or is in the way of a rollback or of new zones.
 func (p *planner) relaxes(set deployfile.Set, item desired.Item, value string) bool {
 	live, exists := p.s.liveValue(set.Name, item)
 	switch {
 	case !exists || item.Kind != desired.KindSetting:
 		return false
-	case p.isNewer(item):
+	case p.isNewer(item), p.relaxesZones(item.Name, live, value):
 		return true
 	case item.Name == "maxmemory" && set.Shards > 0:
 		before, after := parseSize(live), parseSize(value)

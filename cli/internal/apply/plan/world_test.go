@@ -45,6 +45,7 @@ type machine struct {
 	logins    map[Role]credentials
 	settings  map[string]string // of its data servers that the sentinels do not manage, by set and name
 	rejection string
+	zone      string
 	outside   bool // it runs with the configuration of an earlier membership
 }
 
@@ -115,9 +116,13 @@ func (w *world) observe(g *Goal) *State {
 		w.t.Fatalf("%v", err)
 	}
 	if first := w.spec.Instances()[0]; w.serves(first) && len(w.running(service.Sentinel)) > 0 {
-		s.Live = &Live{Master: w.sets[first].master, Formed: len(w.running(service.Sentinel)) > 1, Listed: w.listed, Voters: map[string]bool{}}
+		s.Live = &Live{Master: w.sets[first].master, Formed: len(w.running(service.Sentinel)) > 1, Listed: w.listed, Voters: map[string]bool{},
+			Zones: map[string]string{}}
 		for _, name := range w.listed {
 			s.Live.Voters[name] = w.runs(name, service.Sentinel)
+			if w.runs(name, service.Server) {
+				s.Live.Zones[name] = w.host(name).zone
+			}
 		}
 		w.observeSets(g, s)
 	}
@@ -228,6 +233,9 @@ func (w *world) installBundle(on Placement) {
 			}
 		}
 	}
+	if !m.Configured {
+		m.zone = on.Zone
+	}
 	if m.Configured, m.Rebuild = true, w.spec.Rebuild; len(w.sets) == 0 {
 		w.values = w.monitor(w.spec.Instances()[0], on.Name).values
 		if w.values[quorum] = fmt.Sprint(len(w.spec.Hosts)/2 + 1); on.Name != w.spec.DataHosts()[0].Name {
@@ -265,6 +273,8 @@ func (w *world) parts(g *Goal, s *State, step Step) (parts []func()) {
 	case Restart, Rezone:
 		if on.Role != Member {
 			then(func() { w.installBundle(on) })
+		} else if step.Action == Rezone {
+			then(func() { m.zone = on.Zone })
 		}
 		each(stop)
 		each(start)
