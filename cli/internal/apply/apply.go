@@ -2,6 +2,7 @@
 // observes again. It decides nothing about order.
 //
 // Reading order: apply.go (the loop), observe.go and survey.go, step.go (one step), the steps_*.go files, record.go.
+// For a file with operators: copies.go, fetch.go and shared_files.go.
 package apply
 
 import (

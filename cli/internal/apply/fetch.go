@@ -155,7 +155,8 @@ func (t *Team) offersOfBackups(ctx context.Context, locations []string) (offers 
 func (t *Team) install(offer *plan.Offer) error {
 	if !t.identity.In(offer.Operators) {
 		name := t.File.Operators[slices.IndexFunc(t.File.Operators, func(k operators.Key) bool { return k.Public == t.identity.Public })].Name()
-		return fmt.Errorf("the deployment directory is not encrypted for your key: you have not been added yet, or have been removed. To add you, %v runs: vedette apply --accept %s", offer.Signer.Name(), plan.AddOperator.Of(name))
+		return fmt.Errorf("the deployment directory is not encrypted for your key: you have not been added yet, or have been removed. "+
+			"To add you, %v runs: vedette apply --accept %s", offer.Signer.Name(), plan.AddOperator.Of(name))
 	}
 	c, _ := operators.Parse(offer.Text) // offerOf has verified it
 	files, err := c.Open(t.identity)

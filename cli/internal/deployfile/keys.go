@@ -153,7 +153,9 @@ func dataDirectory(to *string) shape {
 
 // CheckContainerAddress returns an error unless a local proxy may listen on an address for its host's containers.
 func CheckContainerAddress(s string) error {
-	if ip, err := netip.ParseAddr(s); err != nil || ip.Zone() != "" || (!ip.IsGlobalUnicast() && !(ip.IsLinkLocalUnicast() && ip.Is4())) {
+	ip, err := netip.ParseAddr(s)
+	isBindable := ip.IsGlobalUnicast() || (ip.IsLinkLocalUnicast() && ip.Is4()) // IPv6 would need a zone
+	if err != nil || ip.Zone() != "" || !isBindable {
 		return fmt.Errorf("expected the IP address of the containers' bridge, such as 172.17.0.1; got %q", s)
 	}
 	return nil

@@ -10,8 +10,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
+	"github.com/vedette-ha/vedette/internal/testsupport/redistest"
 	"github.com/vedette-ha/vedette/internal/testsupport/skip"
 )
 
@@ -46,8 +46,8 @@ func TestDialReopensAConnectionThatHasEnded(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	defer listener.Close()
 	addr := listener.Addr().String()
-	listener.Close()
 	router.Add("127.0.0.1", h, false)
 	router.noteDirect(false, addr)
 	m, err := h.conn.connect(t.Context())
@@ -56,14 +56,12 @@ func TestDialReopensAConnectionThatHasEnded(t *testing.T) {
 	}
 	m.input.Close()
 	<-m.done
-	if _, err := router.Dial(t.Context(), "tcp", addr); err == nil {
-		t.Fatal("connected to a closed port")
+	conn, err := router.Dial(t.Context(), "tcp", addr)
+	if err != nil {
+		t.Fatal(err)
 	}
-	for deadline := time.Now().Add(time.Minute); h.conn.running() == nil; time.Sleep(10 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatal("ssh has not connected again")
-		}
-	}
+	conn.Close()
+	redistest.Eventually(t, "a new ssh connection", func() bool { return h.conn.running() != nil })
 }
 
 func TestLockNamesItsHolderAndEndsWithIt(t *testing.T) {
