@@ -20,6 +20,7 @@ import (
 	"github.com/vedette-ha/vedette/cli/internal/manage"
 	"github.com/vedette-ha/vedette/cli/internal/service"
 	"github.com/vedette-ha/vedette/internal/admin"
+	"github.com/vedette-ha/vedette/internal/diagnosis"
 	"github.com/vedette-ha/vedette/internal/reference/bundle"
 	"github.com/vedette-ha/vedette/internal/text/plural"
 )
@@ -287,7 +288,7 @@ func (e *executor) reportHealth(ctx context.Context) error {
 	var p *admin.Snapshot
 	_ = service.Await(ctx, "a healthy deployment", min(e.Wait, briefWait), e.detail, func() (bool, error) { // p has the outcome
 		p = e.live.Inspect(ctx)
-		return p.Health == admin.Healthy || !e.result.Changed || len(e.result.Pending) > 0, errors.New(strings.Join(findings(p), " "))
+		return isSettled(p) || !e.result.Changed || len(e.result.Pending) > 0, errors.New(strings.Join(findings(p), " "))
 	})
 	if ctx.Err() != nil {
 		return errInterrupted
@@ -302,4 +303,10 @@ func (e *executor) reportHealth(ctx context.Context) error {
 		return errors.New("the deployment is not in service; see vedette status")
 	}
 	return nil
+}
+
+// isSettled reports whether waiting cannot improve the health. A setting that ends durability stays.
+func isSettled(p *admin.Snapshot) bool {
+	mayEnd := func(w admin.Warning) bool { return w.Health > admin.Healthy && !w.Is(diagnosis.KindNotDurable) }
+	return p.Health == admin.Healthy || (p.Health == admin.Degraded && !slices.ContainsFunc(p.Warnings, mayEnd))
 }

@@ -66,6 +66,10 @@ func (e *executor) newGate(ctx context.Context) *gate.Gate {
 	o := gate.Options{Policy: e.Policy, Wait: e.Wait, Progress: e.detail}
 	// A fault of an application host or the backup host does not make a member harder to spare.
 	o.Ignore = append(slices.Clone(o.Ignore), string(diagnosis.KindProxy), string(diagnosis.KindProxyLink), string(diagnosis.KindBackupStale))
+	// Nor does a setting such as appendfsync everysec, except that it keeps a master from continuing alone.
+	if !e.state.PrefersConsistency() {
+		o.Ignore = append(o.Ignore, string(diagnosis.KindNotDurable))
+	}
 	for _, set := range e.File.Sets() {
 		o.Changing = append(o.Changing, e.state.Watched(set)...)
 	}

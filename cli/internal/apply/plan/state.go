@@ -249,3 +249,11 @@ type Unit struct {
 	Hold       time.Duration // its --hold-timeout, if it has that option
 	Containers string        // its [deployfile.Host.Containers]
 }
+
+// PrefersConsistency reports whether the master of some set may continue without any replica.
+func (s *State) PrefersConsistency() bool {
+	return slices.ContainsFunc(s.Spec.Sets(), func(set bundle.Set) bool {
+		prefer, _ := s.liveValue(set.Name, setting("no-loss-prefer"))
+		return prefer == "consistency"
+	})
+}
