@@ -139,9 +139,9 @@ func TestDialerSettlesOnAWorkingRoute(t *testing.T) {
 				anyWorks, status := now[master] == works || now["a"] == works || now["b"] == works, w.Status()
 				switch {
 				case anyWorks != (route != ""), now[master] == works && route != master:
-					t.Fatalf("seed %d: routes %v, connected through %q", seed, now, route)
+					w.t.Fatalf("seed %d: routes %v, connected through %q", seed, now, route)
 				case (status.Cause == "") != (route == master), (status.RelayFault != "") != (route == ""), route != master && status.Relay != route:
-					t.Fatalf("seed %d: routes %v, connected through %q, status %+v", seed, now, route, status)
+					w.t.Fatalf("seed %d: routes %v, connected through %q, status %+v", seed, now, route, status)
 				}
 			}
 		})
@@ -160,15 +160,15 @@ func TestRejectedLinkIsReplacedAndRestored(t *testing.T) {
 			w.Review(master, heartbeat.Report{State: heartbeat.Disconnected})
 			nc, route := w.connect(3 * patience)
 			if first, second := beat(), beat(); route == "" || first != vedette || second {
-				t.Fatalf("route %q; connections were reopened: %t, then %t", route, first, second)
+				w.t.Fatalf("route %q; connections were reopened: %t, then %t", route, first, second)
 			}
 			w.set(master, works)
 			_ = nc.SetReadDeadline(time.Now().Add(time.Minute))
 			if _, err := nc.Read(make([]byte, 1)); errors.Is(err, net.ErrClosed) != vedette {
-				t.Errorf("with heartbeats = %t, the relayed connection ended with %v", vedette, err)
+				w.t.Errorf("with heartbeats = %t, the relayed connection ended with %v", vedette, err)
 			}
 			if w.Review(master, heartbeat.Report{State: heartbeat.Disconnected}); beat() {
-				t.Error("the connections were reopened again after the return")
+				w.t.Error("the connections were reopened again after the return")
 			}
 		})
 	}
@@ -180,12 +180,12 @@ func TestFailedMasterIsNotRelayed(t *testing.T) {
 		w.set(master, refuses)
 		began := time.Now()
 		if _, err := w.Dial(w.t.Context(), "tcp", master); !errors.Is(err, syscall.ECONNREFUSED) || time.Since(began) > 0 {
-			t.Errorf("Dial = %v after %v", err, time.Since(began))
+			w.t.Errorf("Dial = %v after %v", err, time.Since(began))
 		}
 		time.Sleep(patience / 2)
 		w.Follow(master, nil)
 		if w.connect(5 * time.Second); w.sentinelDials() > 0 || w.Status().Cause != "" {
-			t.Errorf("%d dials to sentinels, status %+v", w.sentinelDials(), w.Status())
+			w.t.Errorf("%d dials to sentinels, status %+v", w.sentinelDials(), w.Status())
 		}
 	})
 }
@@ -196,7 +196,7 @@ func TestOldSentinelsAreAskedRarely(t *testing.T) {
 		w.set("a", isOld)
 		w.set("b", isOld)
 		if w.connect(refusalMemory); w.sentinelDials() != 2 {
-			t.Errorf("%d dials to sentinels", w.sentinelDials())
+			w.t.Errorf("%d dials to sentinels", w.sentinelDials())
 		}
 	})
 }
@@ -208,7 +208,7 @@ func TestPendingDialFollowsAPromotion(t *testing.T) {
 		w.set(master, drops)
 		time.AfterFunc(time.Second, func() { w.Follow(master, []string{"a"}) })
 		if _, route := w.connect(2 * time.Second); route != "a" {
-			t.Errorf("connected through %q", route)
+			w.t.Errorf("connected through %q", route)
 		}
 	})
 }
@@ -223,12 +223,12 @@ func TestFlappingLink(t *testing.T) {
 		w.set(master, drops)
 		w.connect(time.Second)
 		if r := w.Review(master, heartbeat.Report{State: heartbeat.Alive, At: time.Now()}); r.Forgotten.Add(heartbeat.SilentAfter).Before(lastReply) {
-			t.Error("a connection that was silent when the route changed stays open")
+			w.t.Error("a connection that was silent when the route changed stays open")
 		}
-		for range 5 {
+		for range 2000 { // the changes coincide with probes, in a random order
 			w.set(master, works)
 			if time.Sleep(3 * time.Second); w.Status().Relay == "" {
-				t.Fatal("the direct route is in use")
+				w.t.Fatal("the direct route is in use")
 			}
 			w.set(master, drops)
 			time.Sleep(time.Second)

@@ -21,6 +21,9 @@ const (
 	// recheckInterval is the time between searches while no route works, and between probes of the direct
 	// route while another is in use.
 	recheckInterval = 500 * time.Millisecond
+	// recheckTimeout ends a probe of the direct route before TCP retries. It also ends before the next probe
+	// starts, so that the outcomes are counted in order.
+	recheckTimeout = recheckInterval - patience
 	// stableProbes is how many consecutive probes must succeed before the direct route is used again.
 	stableProbes = 8
 	// reportAfter is how long searches must fail before that is reported. By then, the sentinels know
@@ -72,7 +75,7 @@ func (d *Dialer) Run(ctx context.Context) {
 			if p, route, failing := d.current(); failing {
 				s.search(ctx, p, route)
 			} else if route != direct {
-				s.probing.Go(func() { d.report(ctx, p, direct, recheckInterval, directProbes) }) // ends before TCP retries
+				s.probing.Go(func() { d.report(ctx, p, direct, recheckTimeout, directProbes) })
 			}
 		case o := <-directProbes:
 			s.considerReturn(o)
