@@ -305,8 +305,11 @@ func (e *executor) reportHealth(ctx context.Context) error {
 	return nil
 }
 
-// isSettled reports whether waiting cannot improve the health. A setting that ends durability stays.
+// isSettled reports whether a brief wait cannot improve the health. A setting that ends durability stays, and a
+// count of recent events, such as the failovers of this run, takes many minutes to fall.
 func isSettled(p *admin.Snapshot) bool {
-	mayEnd := func(w admin.Warning) bool { return w.Health > admin.Healthy && !w.Is(diagnosis.KindNotDurable) }
+	mayEnd := func(w admin.Warning) bool {
+		return w.Health > admin.Healthy && !w.Is(diagnosis.KindNotDurable) && !w.CountsRecentEvents()
+	}
 	return p.Health == admin.Healthy || (p.Health == admin.Degraded && !slices.ContainsFunc(p.Warnings, mayEnd))
 }

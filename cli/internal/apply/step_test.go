@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/vedette-ha/vedette/cli/internal/apply/plan"
+	"github.com/vedette-ha/vedette/internal/admin"
+	"github.com/vedette-ha/vedette/internal/diagnosis"
 )
 
 // recorder notes the stages of a step, and fails at one of them.
@@ -63,6 +65,17 @@ func TestStepsWithoutEffectEndTheRun(t *testing.T) {
 			func(context.Context, plan.Step) error { runs++; return nil })
 		if err == nil || !strings.Contains(err.Error(), "no lasting effect") || (len(texts) == 1 && runs != 1) {
 			t.Errorf("%s: %v after %d runs", name, err, runs)
+		}
+	}
+}
+
+func TestWaitsOnlyForFindingsThatMayEndSoon(t *testing.T) {
+	for kind, want := range map[diagnosis.Kind]bool{
+		diagnosis.KindNotDurable: true, diagnosis.KindRepeatedFailovers: true, diagnosis.KindLinkDown: false,
+	} {
+		p := &admin.Snapshot{Health: admin.Degraded, Warnings: []admin.Warning{{Kind: string(kind), Health: admin.Degraded}}}
+		if got := isSettled(p); got != want {
+			t.Errorf("with the finding %s, isSettled = %t", kind, got)
 		}
 	}
 }
