@@ -41,9 +41,21 @@ func (c *Cluster) id(number int) string {
 // View is a cluster as one client sees it.
 type View struct {
 	*Cluster
-	Host  string // of all ports
-	Own   int    // the number of the client's port
-	RESP3 bool
+	Host string // of all ports
+	Own  int    // the number of the client's port
+	// Upstream is the shard that runs the port's commands without keys. It differs from Own if the port borrows it.
+	Upstream int
+	RESP3    bool
+}
+
+// myself returns the number of the node that the client's port stands for. A port that borrows a shard passes for
+// that shard, like a load balancer in front of a cluster. As a master of its own, it would report the shard's keys
+// and events a second time.
+func (v View) myself() int {
+	if v.Map.Shard(v.Upstream) != nil {
+		return v.Upstream
+	}
+	return v.Own
 }
 
 // Moved returns the redirection to the owner of a slot.
@@ -78,14 +90,14 @@ func (v View) Rewrite(args [][]byte, reply resp.Value) []byte {
 	case name == "NODES":
 		w.Verbatim("txt", v.nodeLines())
 	case name == "MYID" || name == "MYSHARDID":
-		w.BulkString(v.id(v.Own))
+		w.BulkString(v.id(v.myself()))
 	}
 	return w.Buf
 }
 
-// nodes returns the shards, and the client's own port: clients expect a node with the flag myself.
+// nodes returns the shards, and the client's own port if it stands for none: clients expect a node with the flag myself.
 func (v View) nodes() []slot.Shard {
-	if v.Map.Shard(v.Own) != nil {
+	if v.Map.Shard(v.myself()) != nil {
 		return v.Map.Shards
 	}
 	return append(slices.Clone(v.Map.Shards), slot.Shard{Number: v.Own})
@@ -95,7 +107,7 @@ func (v View) nodeLines() string {
 	var b strings.Builder
 	for _, s := range v.nodes() {
 		flags := "master"
-		if s.Number == v.Own {
+		if s.Number == v.myself() {
 			flags = "myself,master"
 		}
 		fmt.Fprintf(&b, "%s %s:%d@0 %s - 0 0 %d connected", v.id(s.Number), v.Host, v.Port(s.Number), flags, s.Number)

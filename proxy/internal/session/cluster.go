@@ -40,7 +40,7 @@ type clustered struct{ *Session }
 
 func (c clustered) view() facade.View {
 	shard := c.shared.Shard
-	return facade.View{Cluster: shard.Cluster(), Host: c.cfg.Host, Own: shard.Number, RESP3: c.state.resp3}
+	return facade.View{Cluster: shard.Cluster(), Host: c.cfg.Host, Own: shard.Number, Upstream: shard.Upstream, RESP3: c.state.resp3}
 }
 
 func isRoutingError(reply []byte) bool { return hasCode(reply, "MOVED ") || isClusterOutage(reply) }

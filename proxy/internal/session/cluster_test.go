@@ -61,7 +61,7 @@ func TestRepliesAreRewrittenByCommand(t *testing.T) {
 
 		d.shared.Shard.Number = 3 // removed
 		d.moveTo(n)
-		d.want("PING; INCR b; GET a; CLUSTER NODES", "PONG; MOVED 3300 proxy:6401; MOVED 15495 proxy:6402; proxy:6403@0 myself")
+		d.want("PING; INCR b; GET a; CLUSTER NODES", "PONG; MOVED 3300 proxy:6401; MOVED 15495 proxy:6402; proxy:6401@0 myself")
 		n.want("GET b", `"1"`)
 	}
 }
