@@ -56,6 +56,7 @@ type Store struct {
 	archive  *archive.Archive
 	rdbFile  string // set by [OpenFile]; archive then has no objects
 	identity string // the first of [Options.Identities]
+	set      string // see [Store.SetName]
 }
 
 // Open returns the store at location, which is a directory or s3://bucket/prefix. It creates nothing and
@@ -105,6 +106,9 @@ func (s *Store) String() string {
 	return s.archive.Store.String()
 }
 
+// SetName makes the restore commands that [Store.List] shows name a set of vedette.yaml instead of the location.
+func (s *Store) SetName(set string) { s.set = set }
+
 // List describes the backups and the restorable times.
 func (s *Store) List(ctx context.Context) (Result, error) {
 	index, err := s.archive.Survey(ctx)
@@ -112,7 +116,7 @@ func (s *Store) List(ctx context.Context) (Result, error) {
 		return Result{}, err
 	}
 	l := report.NewListing(s.String(), index)
-	l.Identity = s.identity
+	l.Identity, l.Set = s.identity, s.set
 	if l.Configs, err = s.archive.ConfigTimes(ctx); err != nil {
 		return Result{}, err
 	}

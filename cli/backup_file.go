@@ -83,13 +83,19 @@ func openBackupOfSet(c *cli.Context, progress *progressLine) (*backup.Store, err
 		err = c.Set("master", set.Name)
 	}
 	keyed, keyErr := withDirectoryKeys(c, dir, set.Backup.Spec())
+	var s *backup.Store
 	switch err = cmp.Or(err, keyErr); {
 	case err != nil:
-		return nil, err
 	case isOnBackupHost(c, set.Backup):
-		return openOnBackupHost(keyed, f, set.Backup, progress)
+		s, err = openOnBackupHost(keyed, f, set.Backup, progress)
+	default:
+		s, err = openExistingStore(keyed, set.Backup.To, progress)
 	}
-	return openExistingStore(keyed, set.Backup.To, progress)
+	if err != nil {
+		return nil, err
+	}
+	s.SetName(set.Name)
+	return s, nil
 }
 
 func selectBackedUpSet(f *deployfile.File, name string) (selected deployfile.Set, err error) {

@@ -2,6 +2,7 @@
 package report
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -65,6 +66,8 @@ type Listing struct {
 	Configs []time.Time `json:"configs,omitempty"`
 	// Identity is the file with the private key, if it is known.
 	Identity string `json:"-"`
+	// Set is the name by which a deployment file knows the location and its keys, if it was opened through one.
+	Set string `json:"-"`
 }
 
 // NewListing summarizes an index.
@@ -202,8 +205,16 @@ func (l Listing) flushRows() (rows []string) {
 	return rows
 }
 
+// restoreAt returns the command that restores time t into the replica set that is being backed up.
 func (l Listing) restoreAt(t time.Time) string {
-	command := "vedette restore " + shellquote.Quote(l.Location) + " --at " + catalog.FormatTime(t)
+	command, at := "vedette restore "+shellquote.Quote(cmp.Or(l.Set, l.Location)), " --at "+catalog.FormatTime(t)
+	if l.Set != "" {
+		return command + at
+	}
+	if n := len(l.Backups); n > 0 && l.Backups[n-1].Source != "" {
+		command += " --master " + shellquote.Quote(resp.Printable(l.Backups[n-1].Source))
+	}
+	command += at
 	switch {
 	case !slices.ContainsFunc(l.Backups, func(b *catalog.Backup) bool { return b.Encrypted }):
 		return command
