@@ -24,7 +24,7 @@ func closedAddr(t *testing.T) string {
 // If no write ever succeeds, watch fails, and both its output and its error give the cause.
 func TestWatchFailsWithoutWrites(t *testing.T) {
 	w := newWatcher(admin.Access{Sentinels: []string{closedAddr(t)}, Master: "mymaster"})
-	w.timeout = time.Minute
+	w.target.timeout = time.Minute
 	ctx, end := context.WithCancel(t.Context())
 	err := w.run(ctx, matchWriter{refused, end}, time.Millisecond, 0)
 	if err == nil || !strings.HasPrefix(err.Error(), "no write succeeded: ") || !strings.Contains(err.Error(), refused) {
@@ -52,8 +52,10 @@ func (u matchWriter) Write(p []byte) (int, error) {
 // A successful write clears the displayed error.
 func TestWatchRecovers(t *testing.T) {
 	w := newWatcher(admin.Access{Sentinels: []string{closedAddr(t)}, Master: "mymaster"})
-	w.timeout = time.Minute
-	w.probe(t.Context(), 1)
+	w.target.timeout = time.Minute
+	writer := newWatchWriter(w.target, "key")
+	w.writers = append(w.writers, writer)
+	writer.probe(t.Context(), 1)
 	if line := w.line(time.Now()); !strings.Contains(line, "errors   1") || !strings.Contains(line, refused) {
 		t.Errorf("after an error: %s", line)
 	}
@@ -61,9 +63,9 @@ func TestWatchRecovers(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	w.conn = conn
-	defer w.disconnect()
-	w.probe(t.Context(), 2)
+	writer.conn = conn
+	defer writer.disconnect()
+	writer.probe(t.Context(), 2)
 	if line := w.line(time.Now()); !strings.Contains(line, "writes    1  reads    1  errors   0") || strings.Contains(line, "(") {
 		t.Errorf("after a write: %s", line)
 	}
@@ -79,5 +81,22 @@ func TestWatchStopsOnClosedOutput(t *testing.T) {
 	w := newWatcher(admin.Access{Sentinels: []string{closedAddr(t)}, Master: "mymaster"})
 	if err := w.run(t.Context(), out, time.Millisecond, 0); !errors.Is(err, io.ErrClosedPipe) {
 		t.Errorf("%v", err)
+	}
+}
+
+func TestWatchedNames(t *testing.T) {
+	for _, tt := range []struct{ monitored, selected, want string }{
+		{"orders", "", "orders"},
+		{"", "", "mymaster"},
+		{"orders mymaster", "", "mymaster"},
+		{"events/1 events/2", "", "events/1 events/2"},
+		{"orders events/1 events/2", "events", "events/1 events/2"},
+		{"orders events/1 events/2", "", ""},
+		{"pages/1 events/1", "", ""},
+		{"orders", "events", ""},
+	} {
+		if got, err := watchedNames(strings.Fields(tt.monitored), tt.selected); strings.Join(got, " ") != tt.want || (err != nil) != (tt.want == "") {
+			t.Errorf("%+v: got %q, %v", tt, got, err)
+		}
 	}
 }

@@ -180,6 +180,7 @@ func TestLongShardsBehindTheProxy(t *testing.T) {
 	tier.Need(t, tier.CI)
 	harness.Alone(t) // the libraries have their default timeouts
 	c := startProxiedCluster(t)
+	c.checkTools()
 	c.startClients()
 	c.check("start")
 

@@ -59,9 +59,8 @@ func (s *masterClient) send(ctx context.Context, args []any) (v resp.Value, err 
 		if word != "MOVED" {
 			break
 		}
-		s.mu.Lock()
-		s.disconnect()
-		s.mu.Unlock()
+		s.conn.Close() // which is no disconnect: a cluster client would keep the connection
+		s.conn = nil
 		if failed := s.dial(ctx, to); failed != nil {
 			return v, failed
 		}

@@ -25,7 +25,7 @@ type Config struct {
 	Prefix    string        // key prefix
 	Slots     []int         // cluster slots, assigned to writers round-robin; may be nil
 	TTL       time.Duration // expires keys that are never cleaned up
-	// Plain makes the writers treat FixedAddr as a standalone server, and disables the reader.
+	// Plain makes the writers trust FixedAddr and its redirections to be masters, and disables the reader.
 	Plain bool
 	// DetectDuplicates adds NX to each SET. Keys are unique, so a null reply means that the write had
 	// already been executed.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/vedette-ha/vedette/cli/internal/drill/probe"
 	"github.com/vedette-ha/vedette/internal/admin"
+	"github.com/vedette-ha/vedette/internal/admin/shards"
 	"github.com/vedette-ha/vedette/internal/client"
 	"github.com/vedette-ha/vedette/internal/drill"
 )
@@ -42,9 +43,6 @@ func (s *Session) chooseProxy(ctx context.Context, m *admin.Master) (c drill.Pro
 // tryProxy checks that writes to addr reach the master: it creates a key on the master, and deletes it
 // through the proxy. A server of another deployment is left unchanged.
 func (s *Session) tryProxy(ctx context.Context, addr, master string) error {
-	if len(s.slots) > 0 {
-		return errors.New("proxies do not support Redis Cluster")
-	}
 	if addr == master {
 		return errors.New("that is the master's address")
 	}
@@ -53,6 +51,13 @@ func (s *Session) tryProxy(ctx context.Context, addr, master string) error {
 		return errors.New("the test write to the master failed")
 	}
 	v, err := s.d.Data(ctx, addr, "DEL", key)
+	switch to, kind := shards.Redirection(addr, v); {
+	case kind != "MOVED":
+	case to == master:
+		return errors.New("that is a node of the cluster")
+	default: // the proxy's port for the shard
+		v, err = s.d.Data(ctx, to, "DEL", key)
+	}
 	if err != nil {
 		return errors.New(client.Reason(err))
 	}
@@ -72,7 +77,7 @@ func (s *Session) newProxyProbe() *probe.Probe {
 		outage = max(outage, s.objectives(sc).MaxOutage)
 	}
 	return probe.New(probe.Config{FixedAddr: s.proxy.Addr, Plain: true, DetectDuplicates: true, Node: s.o.Access.Node, Writers: s.o.Writers,
-		Every: s.o.Every, Timeout: time.Duration(outage) + proxyTimeoutMargin, Prefix: s.prefix + "proxy:", TTL: probeKeyTTL})
+		Every: s.o.Every, Timeout: time.Duration(outage) + proxyTimeoutMargin, Prefix: s.prefix + "proxy:", Slots: s.slots, TTL: probeKeyTTL})
 }
 
 func clientStats(rec *probe.Record, w drill.Writes, zero, ended time.Time) drill.ClientStats {
