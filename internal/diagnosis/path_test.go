@@ -2,6 +2,8 @@ package diagnosis
 
 import (
 	"encoding/json"
+	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -59,7 +61,7 @@ func TestProxiesOfApplicationsAreOnlyHints(t *testing.T) {
 	f := healthyFacts()
 	p := probing(f, "10.0.9.9:6379", "timeout", "")
 	p.Local = true
-	f.Proxies, f.GoneProxies = []topology.Proxy{p}, []topology.Proxy{{Addr: "10.0.9.8:6379"}}
+	f.Proxies, f.GoneProxies = []topology.Proxy{p, probing(f, "10.0.9.7:6379", "ok", "")}, []topology.Proxy{{Addr: "10.0.9.8:6379"}}
 	f.PortFaults = []topology.PortFault{{Addr: "10.0.0.2:6380", Intended: true}}
 	var kinds []string
 	for _, finding := range Diagnose(f) {
@@ -67,8 +69,30 @@ func TestProxiesOfApplicationsAreOnlyHints(t *testing.T) {
 			t.Error(finding.Line())
 		}
 	}
-	if got := strings.Join(kinds, " "); !strings.Contains(got, "writes-fail proxy-port proxy-gone") {
+	if got := strings.Join(kinds, " "); !strings.Contains(got, "proxy proxy-port proxy-gone") {
 		t.Error(got)
+	}
+}
+
+// The sentinels' own proxies probe only one set, so the health must not depend on them.
+func TestSetWithoutWritesIsNotHealthy(t *testing.T) {
+	results := []string{"ok", "timeout", "refused", "read-only", "unreachable"}
+	for _, first := range results {
+		for _, second := range append(results, "") {
+			f := healthyFacts()
+			for i, result := range []string{first, second} {
+				if result != "" {
+					p := probing(f, fmt.Sprint("10.0.9.", i, ":6379"), result, "reason")
+					p.Local = true
+					f.Proxies = append(f.Proxies, p)
+				}
+			}
+			found := Diagnose(f)
+			healthy := !slices.ContainsFunc(found, func(f Finding) bool { return f.Health > Healthy })
+			if writes := WriteVerdict(f, found); healthy == (writes.Health == Down) {
+				t.Errorf("probes %q and %q: healthy = %t, and writes are %+v", first, second, healthy, writes)
+			}
+		}
 	}
 }
 

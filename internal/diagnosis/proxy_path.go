@@ -114,25 +114,23 @@ func (ck *checker) checkProbes() {
 		case readOnly && whole == nil:
 			whole = ck.report(KindWritesFail, master, "No application can write: the user default may run no write command, and only admin may.").
 				impact("Every write gets a NOPERM error.").instruct("Unless that is intended, restore the permission", ck.userCommand(master, "default", "+@write"))
-			if whole.topic = defaultMayNotWrite; ck.find(func(f *Finding) bool { return f != whole && sameTopic(whole, f) }) == nil {
-				whole.Health = Healthy
-			}
+			whole.topic = defaultMayNotWrite
 		case readOnly:
 		case explained || ck.hasAbout(p.Addr, KindProxy, KindProxyLink):
 			continue
 		case succeeding || p.Probe.Result == proxymsg.ResultUnreachable:
-			ck.reportProxy(KindProxy, p, fmt.Sprintf("Writes through the proxy %s fail: %s.", p.Label(), probeFault(p))).
+			f := ck.reportProxy(KindProxy, p, fmt.Sprintf("Writes through the proxy %s fail: %s.", p.Label(), probeFault(p))).
 				advise("Check its log file, and the network from its host to the master.")
+			if len(failing) == len(ck.f.Proxies) {
+				f.Health = Degraded // no application is known to be served
+			}
 			continue
 		case whole == nil:
 			whole = ck.report(KindWritesFail, master, fmt.Sprintf("Writes to the master %s fail: %s.", master, probeFault(p)))
 			ck.adviseLeaving(whole, &ck.f.Master, "Check its log file.")
-			whole.Health = Healthy
 		}
 		whole.AffectsClients = whole.AffectsClients || p.Clients > 0
-		if whole.cite("The probe of the proxy " + p.Addr + " fails."); !p.OfApplication() {
-			whole.Health = Degraded
-		}
+		whole.cite("The probe of the proxy " + p.Addr + " fails.")
 	}
 }
 
