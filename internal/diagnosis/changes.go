@@ -94,9 +94,12 @@ func suspects() []suspect {
 }
 
 // ListedChanges returns the changes that a summary shows, newest first. The last failover has its own line there.
+// The last flush is listed however many changes have followed it.
 func ListedChanges(now time.Time, changes []topology.Change) (list []topology.Change) {
+	isFlush := func(c topology.Change) bool { return c.Kind == topology.ChangeFlush }
 	for _, c := range changes {
-		if len(list) < maxListedChanges && now.Sub(c.At) <= listedFor && c.Kind != topology.ChangeStart && c.Kind != topology.ChangeFailover {
+		fits := len(list) < maxListedChanges || (isFlush(c) && !slices.ContainsFunc(list, isFlush))
+		if fits && now.Sub(c.At) <= listedFor && c.Kind != topology.ChangeStart && c.Kind != topology.ChangeFailover {
 			list = append(list, c)
 		}
 	}

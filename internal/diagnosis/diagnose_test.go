@@ -1,6 +1,7 @@
 package diagnosis
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -169,5 +170,18 @@ func TestMergeHostAcrossSets(t *testing.T) {
 	}
 	if len(found) != 1 {
 		t.Errorf("extra findings for the same host: %+v", found[1:])
+	}
+}
+
+func TestMergedHostFindingIsBounded(t *testing.T) {
+	for _, consequences := range []int{1, 2, 100} {
+		var found []Finding
+		for n := range 100 {
+			found = append(found, Finding{Kind: string(KindHostDown), Health: Degraded, Master: fmt.Sprint("events/", n), About: fmt.Sprint("10.0.0.3:", n),
+				Consequence: fmt.Sprint("Effect ", n%consequences, "."), covers: []string{fmt.Sprint("10.0.0.3:", n)}})
+		}
+		if found = Merge(found); len(found) != 1 || len(found[0].Text) > 250 || !strings.Contains(found[0].Text, ": Effect 0.") {
+			t.Errorf("%d consequences: %+v", consequences, found)
+		}
 	}
 }

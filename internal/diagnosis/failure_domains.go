@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/vedette-ha/vedette/internal/info"
+	"github.com/vedette-ha/vedette/internal/ordered"
 	"github.com/vedette-ha/vedette/internal/text/human"
 	"github.com/vedette-ha/vedette/internal/topology"
 )
@@ -82,19 +83,8 @@ func failureDomains(all []process) (domains []failureDomain) {
 }
 
 // groupBy groups processes by key, in order of first appearance. It omits those with an empty key.
-func groupBy(all []process, key func(process) string) (groups [][]process) {
-	index := map[string]int{}
-	for _, p := range all {
-		i, known := index[key(p)]
-		switch {
-		case known:
-			groups[i] = append(groups[i], p)
-		case key(p) != "":
-			index[key(p)] = len(groups)
-			groups = append(groups, []process{p})
-		}
-	}
-	return groups
+func groupBy(all []process, key func(process) string) [][]process {
+	return slices.DeleteFunc(ordered.Groups(all, key), func(group []process) bool { return key(group[0]) == "" })
 }
 
 // machineName names a machine that has several addresses.

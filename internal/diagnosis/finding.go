@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"github.com/vedette-ha/vedette/internal/info"
+	"github.com/vedette-ha/vedette/internal/ordered"
+	"github.com/vedette-ha/vedette/internal/text/human"
 	"github.com/vedette-ha/vedette/internal/topology"
 )
 
@@ -78,6 +80,8 @@ type Finding struct {
 	brief   bool         // a reply is overdue, but only just
 	// set if it explains other findings of the same severity, whose kinds come first in the catalog
 	rootCause bool
+	// consequences is set if [Merge] has combined the findings of several replica sets.
+	consequences []consequence
 }
 
 // Is reports whether f is of one of the kinds.
@@ -201,21 +205,42 @@ func Merge(found []Finding) []Finding {
 
 // mergeHost merges g, another replica set's finding about the same host, into f.
 func (f *Finding) mergeHost(g *Finding) {
-	if before, shared := strings.CutSuffix(f.labeledConsequence(), ": "+g.Consequence); shared && g.Master != "" {
-		f.Consequence = before + ", " + g.labeledConsequence()
-	} else {
-		f.Consequence = strings.TrimSpace(f.labeledConsequence() + " " + g.labeledConsequence())
-	}
-	f.Master, f.Health = "", max(f.Health, g.Health)
+	f.consequences = slices.Concat(f.consequencesBySet(), g.consequencesBySet())
+	f.Master, f.Health, f.Consequence = "", max(f.Health, g.Health), describeConsequences(f.consequences)
 	f.covers = slices.Compact(slices.Sorted(slices.Values(slices.Concat(f.covers, g.covers))))
 	f.Cause = hostDownText(hostOf(f.About), f.covers)
 	f.Text = strings.TrimSpace(f.Cause + " " + f.Consequence)
 }
 
-// labeledConsequence returns the consequence, prefixed with the master name.
-func (f *Finding) labeledConsequence() string {
-	if f.Consequence == "" || f.Master == "" {
-		return f.Consequence
+// consequence is what a fault means for one replica set.
+type consequence struct{ set, text string }
+
+func (f *Finding) consequencesBySet() []consequence {
+	if f.consequences != nil || f.Consequence == "" {
+		return f.consequences
 	}
-	return f.Master + ": " + f.Consequence
+	return []consequence{{f.Master, f.Consequence}}
+}
+
+// maxNamedSets limits the names of replica sets, and the different consequences, in the text of one finding.
+const maxNamedSets = 3
+
+// describeConsequences states each consequence once, after the sets that have it.
+func describeConsequences(list []consequence) string {
+	var texts, others []string
+	for _, same := range ordered.Groups(list, func(c consequence) string { return c.text }) {
+		var sets []string
+		for _, c := range same {
+			sets = append(sets, c.set)
+		}
+		if len(texts) < maxNamedSets {
+			texts = append(texts, strings.TrimPrefix(human.Few(sets, maxNamedSets)+": "+same[0].text, ": "))
+		} else {
+			others = append(others, sets...)
+		}
+	}
+	if len(others) > 0 {
+		texts = append(texts, "It also affects "+human.Few(others, maxNamedSets)+".")
+	}
+	return strings.Join(texts, " ")
 }

@@ -1,5 +1,6 @@
 // Package ordered implements an insertion-ordered map with amortized O(1) insertion, lookup and
-// deletion. It holds sets of clients, which need a deterministic order and cheap removal.
+// deletion. It holds sets of clients, which need a deterministic order and cheap removal. [Groups]
+// divides a list in a deterministic order.
 package ordered
 
 import (

@@ -8,16 +8,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/topology"
 )
 
-// backupLines describes the backups of m. It returns nothing if the sentinels do not track backups.
-func (s Style) backupLines(indent string, now time.Time, m *admin.Master) []string {
-	switch {
-	case m.Backup != nil:
-		return s.rows(indent, [][]cell{{{"last backup", dim}, backupCell(now, m.Backup)}})
-	case m.TracksBackups:
-		return []string{indent + s.paint(dim, "no backup reported")}
-	}
-	return nil
-}
+const noBackup = "no backup reported"
 
 func backupCell(now time.Time, b *topology.BackupStatus) cell {
 	c := cell{"none yet", plain}

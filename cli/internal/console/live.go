@@ -2,6 +2,7 @@ package console
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -37,15 +38,13 @@ func (v *Live) Lines(s Style) []string {
 	if alarms, _ := p.Cards(); len(alarms) > 0 {
 		lines = append(append(lines, v.warningLines(s, alarms)...), "")
 	}
-	for i := range p.Masters {
-		if i != v.Focus {
-			lines = append(lines, s.rows("", [][]cell{summaryRow(p.At, &p.Masters[i], healthOf(p, &p.Masters[i]))})...)
-		}
+	if len(p.Masters) > 1 {
+		lines = append(append(lines, s.setTable(p)...), "")
 	}
 	if v.Focus < len(p.Masters) {
-		lines = append(lines, v.replicaSetLines(s, &p.Masters[v.Focus])...)
-		lines = append(lines, s.serviceLines(&p.Masters[v.Focus])...)
-		lines = append(lines, s.backupLines("", p.At, &p.Masters[v.Focus])...)
+		m := &p.Masters[v.Focus]
+		backup := slices.DeleteFunc(s.facts(p.At, m), func(f fact) bool { return f.label != factBackup })
+		lines = slices.Concat(lines, v.replicaSetLines(s, m), s.serviceLines(p.At, m), s.factLines("", backup))
 	}
 	lines = append(append(lines, ""), s.rows("", [][]cell{{{"sentinels", bold}, {sentinelNames(p), plain}}})...)
 	lines = append(lines, "")
@@ -87,8 +86,8 @@ func (v *Live) Command() string {
 }
 
 // serviceLines renders how a replica set serves applications: the verdicts, the latency and the proxies.
-func (s Style) serviceLines(m *admin.Master) []string {
-	var facts, proxies [][]cell
+func (s Style) serviceLines(now time.Time, m *admin.Master) []string {
+	var facts [][]cell
 	if w, g := m.Writes, m.Guarantee; w.Label != "" {
 		facts = [][]cell{{{"writes", dim}, {w.Label + ": " + w.Detail, healthColor(w.Health)}}, {{"guarantee", dim}, {g.Label + ": " + g.Detail, healthColor(g.Health)}}}
 	}
@@ -96,19 +95,7 @@ func (s Style) serviceLines(m *admin.Master) []string {
 		facts = append(facts, []cell{{"p99", dim}, {fmt.Sprintf("reads %.1f ms, writes %.1f ms; %.1f errors/s",
 			1000*r.P99.Seconds(), 1000*w.P99.Seconds(), r.ErrorsPerSecond+w.ErrorsPerSecond), plain}})
 	}
-	for i := range m.Proxies {
-		proxies = append(proxies, proxyRow(&m.Proxies[i], m.Addr))
-	}
-	for _, gone := range m.GoneProxies {
-		proxies = append(proxies, []cell{{"proxy", plain}, {admin.Printable(gone.Addr), plain}, {"gone", red}, {"", plain}})
-	}
-	var lines []string
-	for _, table := range [][][]cell{facts, proxies} {
-		if len(table) > 0 {
-			lines = append(lines, s.rows("", table)...)
-		}
-	}
-	return lines
+	return append(s.rows("", facts), s.rows("", condenseNormal("proxies", proxyRows(now, m)))...)
 }
 
 // Warnings may take up at most a third of the screen.

@@ -15,7 +15,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/topology"
 )
 
-// With more than maxDetailedMasters masters, each healthy one is collapsed to one line.
+// With more than maxDetailedMasters masters, they are summarized.
 const maxDetailedMasters = 3
 
 // Status renders the output of `vedette status`: problems, replica sets, sentinels, then hints.
@@ -25,17 +25,11 @@ func Status(p *admin.Snapshot, s Style) []string {
 	if len(alarms) > 0 {
 		lines = append(append(lines, s.warnings(p, alarms)...), "")
 	}
-	var brief [][]cell
-	for i := range p.Masters {
-		m := &p.Masters[i]
-		if h := healthOf(p, m); len(p.Masters) > maxDetailedMasters && h == admin.Healthy {
-			brief = append(brief, summaryRow(p.At, m, h))
-			continue
-		}
+	for _, m := range detailed(p) {
 		lines = append(lines, s.master(p, m)...)
 	}
-	if len(brief) > 0 {
-		lines = append(append(lines, s.rows("", brief)...), "")
+	if len(p.Masters) > maxDetailedMasters {
+		lines = append(lines, s.summary(p)...)
 	}
 	if len(p.Sentinels) > 0 {
 		lines = append(lines, s.sentinels(p)...)
@@ -46,6 +40,20 @@ func Status(p *admin.Snapshot, s Style) []string {
 		lines = append(append(lines, ""), s.warnings(p, hints)...)
 	}
 	return lines
+}
+
+// detailed returns the masters whose processes are listed: all if there are few, or else the only one with a fault.
+func detailed(p *admin.Snapshot) (list []*admin.Master) {
+	summarized := len(p.Masters) > maxDetailedMasters
+	for i := range p.Masters {
+		if m := &p.Masters[i]; !summarized || healthOf(p, m) > admin.Healthy {
+			list = append(list, m)
+		}
+	}
+	if summarized && len(list) > 1 {
+		return nil
+	}
+	return list
 }
 
 // headline returns the health with its cause, and a line that is empty unless the time needs it.
@@ -108,61 +116,30 @@ func healthOf(p *admin.Snapshot, m *admin.Master) (h admin.Health) {
 	return h
 }
 
-// summaryRow summarizes a replica set in one row.
-func summaryRow(now time.Time, m *admin.Master, h admin.Health) []cell {
-	eligible := 0
-	for i := range m.Replicas {
-		if m.Replicas[i].Unfit == "" {
-			eligible++
-		}
-	}
-	replicas := "no replica"
-	if n := len(m.Replicas); n > 0 {
-		replicas = fmt.Sprintf("%d of %d %s eligible for promotion", eligible, n, plural.Form(n, "replica", "replicas"))
-	}
-	if m.Guarantee.Label == diagnosis.CacheGuarantee {
-		replicas += "; a cache, which can lose writes"
-	}
-	if b := m.Backup; b != nil && b.ID != "" {
-		replicas += ", last backup " + human.Duration(now.Sub(b.Taken)) + " ago"
-	}
-	return []cell{{admin.Printable(m.Name), bold}, healthCell(m, h), {m.Addr, plain}, {replicas, plain}}
-}
-
 func (s Style) master(p *admin.Snapshot, m *admin.Master) []string {
 	v := healthCell(m, healthOf(p, m))
 	lines := []string{s.paint(bold, admin.Printable(m.Name)) + "  " + s.paint(v.color, v.text)}
-	table := [][]cell{{{"master", plain}, {withZone(m.Addr, m.Zone), bold}, masterState(m), {loadText(&m.Node), plain}}}
+	master := [][]cell{{{"master", plain}, {withZone(m.Addr, m.Zone), bold}, masterState(m), {loadText(&m.Node), plain}}}
+	var replicas [][]cell
 	for i := range m.Replicas {
-		table = append(table, replicaRow(&m.Replicas[i]))
+		replicas = append(replicas, replicaRow(&m.Replicas[i]))
 	}
+	lines = append(lines, s.rows(gap, slices.Concat(master, condenseNormal("replicas", replicas), condenseNormal("proxies", proxyRows(p.At, m))))...)
+	if len(p.Masters) <= maxDetailedMasters { // otherwise the summary has them
+		lines = append(lines, s.factLines(gap, s.facts(p.At, m))...)
+	}
+	return append(lines, "")
+}
+
+// proxyRows returns a row for each proxy of m, including those that are gone.
+func proxyRows(now time.Time, m *admin.Master) (rows [][]cell) {
 	for i := range m.Proxies {
-		table = append(table, proxyRow(&m.Proxies[i], m.Addr))
+		rows = append(rows, proxyRow(&m.Proxies[i], m.Addr))
 	}
 	for _, gone := range m.GoneProxies {
-		table = append(table, []cell{{"proxy", plain}, {admin.Printable(gone.Label()), plain}, {"gone", red}, {"last seen " + human.Duration(p.At.Sub(gone.LastSeen)) + " ago", plain}})
+		rows = append(rows, []cell{{"proxy", plain}, {admin.Printable(gone.Label()), plain}, {"gone", red}, {"last seen " + human.Duration(now.Sub(gone.LastSeen)) + " ago", plain}})
 	}
-	lines = append(lines, s.rows(gap, table)...)
-	for _, c := range diagnosis.ListedChanges(p.At, m.Changes) {
-		lines = append(lines, s.rows(gap, [][]cell{{{"change", dim}, {human.Duration(p.At.Sub(c.At)) + " ago: " + admin.Printable(c.Describe()), plain}}})...)
-	}
-	if m.Guarantee.Label == diagnosis.CacheGuarantee {
-		lines = append(lines, s.rows(gap, [][]cell{{{"cache", dim}, {m.Guarantee.Detail, plain}}})...)
-	}
-	if m.HasVoters {
-		lines = append(lines, s.rows(gap, [][]cell{{{"guarantee", dim}, {m.Guarantee.Label + ": " + m.Guarantee.Detail, plain}}})...)
-	}
-	if text := diagnosis.DescribeDetection(&m.Detection); text != "" {
-		lines = append(lines, s.rows(gap, [][]cell{{{"detection", dim}, {admin.Printable(text), plain}}})...)
-	}
-	if m.MigrationPhase != "" {
-		text := fmt.Sprintf("from %s, in the phase %s; see vedette migrate status", m.MigrationSource, m.MigrationPhase)
-		lines = append(lines, s.rows(gap, [][]cell{{{"migration", dim}, {admin.Printable(text), plain}}})...)
-	}
-	if text := lastFailover(p.At, m, s); text != "" {
-		lines = append(lines, s.rows(gap, [][]cell{{{"last failover", dim}, {text, plain}}})...)
-	}
-	return append(append(lines, s.backupLines(gap, p.At, m)...), "")
+	return rows
 }
 
 // withZone appends the zone, if there is one, to an address.
@@ -224,10 +201,7 @@ func loadText(n *admin.Node) string {
 	if n.Version == "" {
 		return ""
 	}
-	text := fmt.Sprintf("%s commands/s, %s %s, %s", formatCount(n.Ops), formatCount(n.Clients), plural.Form(int(n.Clients), "client", "clients"), human.Size(n.Memory))
-	if n.MaxMemory > 0 {
-		text += " of " + human.Size(n.MaxMemory)
-	}
+	text := fmt.Sprintf("%s commands/s, %s %s, %s", formatCount(n.Ops), formatCount(n.Clients), plural.Form(int(n.Clients), "client", "clients"), memoryText(n))
 	if n.LoopBusy >= minBusyPercent {
 		text += fmt.Sprintf(", event loop %.0f %% busy", n.LoopBusy)
 	}
@@ -238,6 +212,13 @@ func loadText(n *admin.Node) string {
 		text += " (cached)"
 	}
 	return text
+}
+
+func memoryText(n *admin.Node) string {
+	if n.MaxMemory > 0 {
+		return human.Size(n.Memory) + " of " + human.Size(n.MaxMemory)
+	}
+	return human.Size(n.Memory)
 }
 
 func replicaState(r *admin.Replica) cell {
@@ -285,12 +266,9 @@ func replicaRow(r *admin.Replica) []cell {
 	return []cell{{"replica", plain}, {withZone(r.Addr, r.Zone), plain}, replicaState(r), eligibility}
 }
 
-// lastFailover describes the time, direction, cause and data loss of the most recent failover.
+// lastFailover describes the time, direction, cause and data loss of the most recent failover, which must exist.
 func lastFailover(now time.Time, m *admin.Master, s Style) string {
 	f := m.Last
-	if f == nil {
-		return ""
-	}
 	text := fmt.Sprintf("%s, %s ago: from %s to %s, %s", s.formatTime(now, f.Switched), admin.Span(now.Sub(f.Switched)), f.Old, f.New, f.Kind)
 	if fault := f.FaultText(); fault != "" {
 		text += " (the old master " + fault + ")"
@@ -318,6 +296,10 @@ func (s Style) sentinels(p *admin.Snapshot) []string {
 	slices.SortStableFunc(list, func(a, b admin.Sentinel) int { return cmp.Compare(sentinelAddr(&a), sentinelAddr(&b)) })
 	for i := range list {
 		table = append(table, sentinelRow(&list[i]))
+	}
+	table, omitted := condense(table, func(row []cell) bool { return row[1].color == green && !strings.HasPrefix(row[2].text, "leader") })
+	if omitted > 0 {
+		table = append(table, []cell{{fmt.Sprint(omitted, " others"), plain}, {"up", green}, {}, {}})
 	}
 	return append(lines, s.rows(gap, table)...)
 }
@@ -369,7 +351,7 @@ func sentinelRow(x *admin.Sentinel) []cell {
 	slices.Sort(down)
 	note := ""
 	if len(down) > 0 {
-		note = "reports that " + strings.Join(down, ", ") + " " + plural.Form(len(down), "is", "are") + " down"
+		note = "reports that " + human.Few(down, maxNamed) + " " + plural.Form(len(down), "is", "are") + " down"
 	}
 	return []cell{{withZone(sentinelAddr(x), x.Zone), plain}, sentinelState(x), {role, plain}, {note, yellow}}
 }

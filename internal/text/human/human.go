@@ -54,6 +54,14 @@ func List(names []string) string {
 	}
 }
 
+// Few is like [List], but counts the names after the first limit, as in "a, b and 7 more".
+func Few(names []string, limit int) string {
+	if more := len(names) - limit; more > 1 {
+		names = append(names[:limit:limit], fmt.Sprint(more, " more"))
+	}
+	return List(names)
+}
+
 // UpperFirst capitalizes text, which must start with an ASCII character.
 func UpperFirst(text string) string { return strings.ToUpper(text[:1]) + text[1:] }
 

@@ -23,3 +23,12 @@ func TestFormats(t *testing.T) {
 		}
 	}
 }
+
+func TestFew(t *testing.T) {
+	names := []string{"a", "b", "c", "d"}
+	for n, want := range []string{"", "a", "a and b", "a, b and c", "a, b and 2 more"} {
+		if got := Few(names[:n], 2); got != want || names[2] != "c" {
+			t.Errorf("got %q from %q, want %q", got, names, want)
+		}
+	}
+}
