@@ -23,6 +23,10 @@ type diagram struct {
 	Backup   *topology.BackupStatus
 }
 
+func (d diagram) servers() []box { return slices.Concat([]box{d.Master}, d.Replicas, d.Outside) }
+
+const localProxyRole = "Proxy, local clients"
+
 // box is one process in a diagram.
 type box struct {
 	ID, Class        string
@@ -72,7 +76,7 @@ func diagramOf(m overview.Master) diagram {
 	}
 	for _, p := range f.AbsentProxies {
 		if id := "proxy-" + p.ID; p.Name != "" && !slices.ContainsFunc(d.Proxies, func(b box) bool { return b.ID == id }) {
-			d.Proxies = append(d.Proxies, box{ID: id, Role: "Proxy, local clients", Addr: p.Label(), Tone: "bad", State: "not running"})
+			d.Proxies = append(d.Proxies, box{ID: id, Role: localProxyRole, Addr: p.Label(), Tone: "bad", State: "not running"})
 		}
 	}
 	slices.SortStableFunc(d.Proxies, func(a, b box) int { return cmp.Compare(a.Addr, b.Addr) })
@@ -120,7 +124,7 @@ func proxyBox(m *overview.Master, p *topology.Proxy) box {
 		}
 	}
 	if p.Local {
-		b.Role = "Proxy, local clients"
+		b.Role = localProxyRole
 	}
 	if p.ReadPort != 0 {
 		b.Detail = fmt.Sprint("read port ", p.ReadPort)
@@ -146,7 +150,7 @@ func proxyBox(m *overview.Master, p *topology.Proxy) box {
 func (p *page) SentinelBoxes() (boxes []box) {
 	c := &p.State.Cluster
 	for _, s := range c.Members {
-		b := box{ID: "sentinel-" + s.ID, Role: "Sentinel", Addr: s.Addr, Tone: "ok", State: "follower"}
+		b := box{ID: "sentinel-" + s.ID, Class: "sentinel", Role: "Sentinel", Addr: s.Addr, Tone: "ok", State: "follower"}
 		if s.Leader {
 			b.State = "Raft leader"
 		}
@@ -170,7 +174,7 @@ func (p *page) SentinelBoxes() (boxes []box) {
 		boxes = append(boxes, b)
 	}
 	if boxes == nil {
-		b := box{ID: "sentinel-self", Role: "This sentinel", Addr: p.State.Sentinel.Addr, Tone: "warn", State: "no cluster yet"}
+		b := box{ID: "sentinel-self", Class: "sentinel", Role: "This sentinel", Addr: p.State.Sentinel.Addr, Tone: "warn", State: "no cluster yet"}
 		if c.Waits != "" {
 			b.Detail = "waiting " + c.Waits
 		}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"html/template"
 	"net/url"
+	"path"
 	"regexp"
 	"slices"
 	"strings"
@@ -21,6 +22,7 @@ import (
 func templateFuncs() template.FuncMap {
 	return template.FuncMap{
 		"path":     url.PathEscape,
+		"shard":    path.Base,
 		"bytes":    bytesText,
 		"seconds":  secondsText,
 		"duration": human.Duration,
@@ -36,6 +38,8 @@ func templateFuncs() template.FuncMap {
 		"rescue":   diagnosis.RescueAdvice,
 		"reason":   reasonText,
 		"diagram":  diagramOf,
+		"tiles":    tilesOf,
+		"title":    titleOf,
 		"tone":     toneOf,
 		"severity": severityOf,
 		"badge":    badgeOf,

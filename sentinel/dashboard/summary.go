@@ -48,7 +48,8 @@ func (p *page) Banner() banner {
 	}
 	switch cause := diagnosis.Headline(p.Cards()); {
 	case cause != "":
-		if b.Text = strings.TrimSuffix(cause, "."); b.Tone == "ok" {
+		b.Text = strings.TrimSuffix(titleOf(cause).Head, ".")
+		if b.Tone == "ok" {
 			b.Tone, b.State = "warn", b.State+diagnosis.Caveat(p.Findings()...)
 		}
 	case len(p.Sets) > 1:
@@ -117,6 +118,29 @@ var digits = regexp.MustCompile(`[\d.]+`)
 
 // maskDigits makes two diagnoses of one fault equal, although their durations differ.
 func maskDigits(text string) string { return digits.ReplaceAllString(text, "0") }
+
+// title is the text of a finding, divided so that the heading stays short.
+type title struct{ Head, Rest string }
+
+// maxTitle is the length of a heading, in bytes, above which the rest becomes a paragraph.
+const maxTitle = 140
+
+// titleOf divides a long text after its first clause, which usually introduces a quoted message, or else between words.
+func titleOf(text string) title {
+	if len(text) <= maxTitle {
+		return title{Head: text}
+	}
+	for _, separator := range []string{": ", ". "} {
+		if i := strings.Index(text[:maxTitle], separator); i > 0 {
+			return title{text[:i] + ".", text[i+len(separator):]}
+		}
+	}
+	head := strings.ToValidUTF8(text[:maxTitle], "")
+	if i := strings.LastIndexByte(head, ' '); i > 0 {
+		head = head[:i]
+	}
+	return title{head + "…", text}
+}
 
 // severity is how a finding is labeled.
 type severity struct{ Tone, Label string }
