@@ -205,18 +205,22 @@ func (l Listing) flushRows() (rows []string) {
 	return rows
 }
 
-// restoreAt returns the command that restores time t into the replica set that is being backed up.
+// masterOption selects the replica set that is being backed up, whatever the reader's profile or environment selects.
+func (l Listing) masterOption() string {
+	name := l.Set
+	if n := len(l.Backups); n > 0 {
+		name = cmp.Or(name, l.Backups[n-1].Source)
+	}
+	if name == "" {
+		return ""
+	}
+	return " --master " + shellquote.Quote(resp.Printable(name))
+}
+
 func (l Listing) restoreAt(t time.Time) string {
-	command, at := "vedette restore "+shellquote.Quote(cmp.Or(l.Set, l.Location)), " --at "+catalog.FormatTime(t)
-	if l.Set != "" {
-		return command + at
-	}
-	if n := len(l.Backups); n > 0 && l.Backups[n-1].Source != "" {
-		command += " --master " + shellquote.Quote(resp.Printable(l.Backups[n-1].Source))
-	}
-	command += at
+	command := "vedette restore " + shellquote.Quote(cmp.Or(l.Set, l.Location)) + l.masterOption() + " --at " + catalog.FormatTime(t)
 	switch {
-	case !slices.ContainsFunc(l.Backups, func(b *catalog.Backup) bool { return b.Encrypted }):
+	case l.Set != "", !slices.ContainsFunc(l.Backups, func(b *catalog.Backup) bool { return b.Encrypted }):
 		return command
 	case l.Identity == "":
 		return "add --identity with the private key (secrets/backup.key of the deployment directory) to " + command
@@ -231,7 +235,7 @@ func (l Listing) lossRows() []string {
 	return []string{
 		"The deployment " + l.Loss.Counts() + ". The earlier data is not pruned until you decide.",
 		"To bring it back: " + l.restoreAt(l.Loss.Before),
-		"To accept the loss: vedette backup create " + shellquote.Quote(l.Location) + " --new-source",
+		"To accept the loss: vedette backup create " + shellquote.Quote(l.Location) + " --new-source" + l.masterOption(),
 	}
 }
 
