@@ -80,6 +80,8 @@ type Finding struct {
 	brief   bool         // a reply is overdue, but only just
 	// set if it explains other findings of the same severity, whose kinds come first in the catalog
 	rootCause bool
+	// ofApplications is set if the finding would be a hint, except that no proxy can write.
+	ofApplications bool
 	// consequences is set if [Merge] has combined the findings of several replica sets.
 	consequences []consequence
 }
@@ -143,6 +145,10 @@ func (f *Finding) isMalfunction() bool {
 
 // IsAlarm reports whether f keeps the deployment from being plainly healthy.
 func (f *Finding) IsAlarm() bool { return f.Health > Healthy || IsProminent(f) }
+
+// RestsOnApplications reports whether only the proxies of applications say that writes fail. The fault may be on their
+// hosts, so maintenance does not wait for it.
+func (f *Finding) RestsOnApplications() bool { return f.ofApplications }
 
 // IsDeviation reports whether f only says that the deployment differs from what was installed. Maintenance causes and
 // repairs that, and so does not wait for it.

@@ -76,7 +76,7 @@ func TestProxiesOfApplicationsAreOnlyHints(t *testing.T) {
 
 // The sentinels' own proxies probe only one set, so the health must not depend on them.
 func TestSetWithoutWritesIsNotHealthy(t *testing.T) {
-	results := []string{"ok", "timeout", "refused", "read-only", "unreachable"}
+	results := []string{"ok", "timeout", "refused", "read-only", "unreachable", "firewall"}
 	for _, first := range results {
 		for _, second := range append(results, "") {
 			f := healthyFacts()
@@ -84,6 +84,11 @@ func TestSetWithoutWritesIsNotHealthy(t *testing.T) {
 				if result != "" {
 					p := probing(f, fmt.Sprint("10.0.9.", i, ":6379"), result, "reason")
 					p.Local = true
+					if result == "firewall" {
+						p.Probe.Result = "unreachable"
+						p.Clients = 5
+						p.LinkFault = topology.LinkFault{Cause: "no response", RelayFault: "no response"}
+					}
 					f.Proxies = append(f.Proxies, p)
 				}
 			}
@@ -91,6 +96,9 @@ func TestSetWithoutWritesIsNotHealthy(t *testing.T) {
 			healthy := !slices.ContainsFunc(found, func(f Finding) bool { return f.Health > Healthy })
 			if writes := WriteVerdict(f, found); healthy == (writes.Health == Down) {
 				t.Errorf("probes %q and %q: healthy = %t, and writes are %+v", first, second, healthy, writes)
+			}
+			if i := slices.IndexFunc(found, func(f Finding) bool { return f.Health > Healthy && !f.RestsOnApplications() }); i >= 0 {
+				t.Errorf("probes %q and %q: maintenance would wait for %q", first, second, found[i].Text)
 			}
 		}
 	}

@@ -114,23 +114,39 @@ func (ck *checker) checkProbes() {
 		case readOnly && whole == nil:
 			whole = ck.report(KindWritesFail, master, "No application can write: the user default may run no write command, and only admin may.").
 				impact("Every write gets a NOPERM error.").instruct("Unless that is intended, restore the permission", ck.userCommand(master, "default", "+@write"))
-			whole.topic = defaultMayNotWrite
+			if whole.topic = defaultMayNotWrite; ck.find(func(f *Finding) bool { return f != whole && sameTopic(whole, f) }) == nil {
+				whole.Health = Healthy
+			}
 		case readOnly:
 		case explained || ck.hasAbout(p.Addr, KindProxy, KindProxyLink):
 			continue
-		case succeeding || p.Probe.Result == proxymsg.ResultUnreachable:
-			f := ck.reportProxy(KindProxy, p, fmt.Sprintf("Writes through the proxy %s fail: %s.", p.Label(), probeFault(p))).
+		case succeeding, p.Probe.Result == proxymsg.ResultUnreachable, len(failing) == 1 && p.OfApplication() && p.Probe.Result == proxymsg.ResultTimeout:
+			ck.reportProxy(KindProxy, p, fmt.Sprintf("Writes through the proxy %s fail: %s.", p.Label(), probeFault(p))).
 				advise("Check its log file, and the network from its host to the master.")
-			if len(failing) == len(ck.f.Proxies) {
-				f.Health = Degraded // no application is known to be served
-			}
 			continue
 		case whole == nil:
 			whole = ck.report(KindWritesFail, master, fmt.Sprintf("Writes to the master %s fail: %s.", master, probeFault(p)))
 			ck.adviseLeaving(whole, &ck.f.Master, "Check its log file.")
+			whole.Health = Healthy
 		}
 		whole.AffectsClients = whole.AffectsClients || p.Clients > 0
-		whole.cite("The probe of the proxy " + p.Addr + " fails.")
+		if whole.cite("The probe of the proxy " + p.Addr + " fails."); !p.OfApplication() {
+			whole.Health = Degraded
+		}
+	}
+	if whole != nil || (!succeeding && !explained) {
+		ck.degradeWithoutWrites(failing, whole)
+	}
+}
+
+// degradeWithoutWrites raises the hints about the failing proxies, when no application is known to be served. whole
+// is the finding about the master, or nil.
+func (ck *checker) degradeWithoutWrites(failing []*topology.Proxy, whole *Finding) {
+	for _, f := range ck.found {
+		ofFailing := f.Is(KindProxy, KindProxyLink) && slices.ContainsFunc(failing, func(p *topology.Proxy) bool { return p.Addr == f.About })
+		if f.Health == Healthy && (f == whole || ofFailing) {
+			f.Health, f.ofApplications = Degraded, true
+		}
 	}
 }
 

@@ -121,7 +121,7 @@ func (s *State) ready(o *Policy) error {
 		w := &s.Warnings[i]
 		accepted := o.AllowDowntime && w.Is(diagnosis.KindNoSpareInSync, diagnosis.KindNoReplica) || s.excludedOnPurpose(w) ||
 			w.Is(diagnosis.KindNoSpareInSync) && s.needsNoSpare(o, w.Master)
-		if w.IsDriftOf(o.Changing...) {
+		if w.IsDriftOf(o.Changing...) || w.RestsOnApplications() {
 			continue
 		}
 		if w.Is(diagnosis.KindReplicaRejected) {
