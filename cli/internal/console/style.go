@@ -101,7 +101,7 @@ func (s Style) row(indent string, row []cell, widths []int) (lines []string) {
 			continue
 		}
 		space := s.width() - at
-		if utf8.RuneCountInString(c.text) > space && space < minLastColumnWidth { // too narrow: continue on a new line
+		if utf8.RuneCountInString(c.text) > max(space, 0) && space < minLastColumnWidth { // too narrow: continue on a new line
 			lines = append(lines, strings.TrimRight(line, " "))
 			at = len(indent) + 2*len(gap)
 			line, space = strings.Repeat(" ", at), s.width()-at

@@ -6,6 +6,7 @@ import (
 	"net"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/vedette-ha/vedette/internal/admin"
 	"github.com/vedette-ha/vedette/internal/ordered"
@@ -43,20 +44,30 @@ func setsOf(p *admin.Snapshot) [][]*admin.Master {
 	return ordered.Groups(masters, setName)
 }
 
-// setTable has a row for each master. If there are too many, a cluster's row is followed only by masters that are down.
+// setTable has a row for each master. If there are too many, a cluster's row is followed only by its worst shards.
 func (s Style) setTable(p *admin.Snapshot) []string {
 	table := [][]cell{{{"set", dim}, {"state", dim}, {"master", dim}, {"eligible", dim}, {"commands/s", dim}, {"memory", dim}, {}}}
 	for _, masters := range setsOf(p) {
 		if len(p.Masters) > maxDetailedShards && len(masters) > 1 {
 			table = append(table, setRow(p, masters...))
-			masters = slices.DeleteFunc(masters, func(m *admin.Master) bool { return m.Up })
-			masters = masters[:min(len(masters), maxNamed)]
+			masters = worstShards(p, masters)
 		}
 		for _, m := range masters {
 			table = append(table, setRow(p, m))
 		}
 	}
 	return s.rows("", table)
+}
+
+// worstShards returns the first few shards that are down, have lost writes, or are worse off than the best one.
+func worstShards(p *admin.Snapshot, shards []*admin.Master) []*admin.Master {
+	rank := map[*admin.Master]int{}
+	for _, m := range shards {
+		rank[m] = 16*bit.Of(!m.Up) + 8*bit.Of(m.RecentLoss.Label() != "") + 4*bit.Of(masterState(m).color != green) + int(healthOf(p, m))
+	}
+	shards = slices.SortedStableFunc(slices.Values(shards), func(a, b *admin.Master) int { return rank[b] - rank[a] })
+	common := min(rank[shards[len(shards)-1]], int(admin.Degraded))
+	return slices.DeleteFunc(shards[:min(len(shards), maxNamed)], func(m *admin.Master) bool { return rank[m] <= common })
 }
 
 // setRow summarizes one master, or the shards of a cluster.
@@ -89,49 +100,63 @@ func setRow(p *admin.Snapshot, masters ...*admin.Master) []cell {
 	return row
 }
 
-// factRows has the facts of all sets, by label. A set shows the first few of a label, and sets share a row if they
-// have the same fact.
+// ownedFact is a fact with the names of the masters, or of the cluster, that it is about.
+type ownedFact struct {
+	fact
+	owners []string
+}
+
+// factsOfSet returns the first few facts of each label that a replica set or the shards of a cluster have.
+func (s Style) factsOfSet(now time.Time, masters []*admin.Master) (shown []ownedFact) {
+	var all []ownedFact
+	for _, m := range masters {
+		for _, f := range s.facts(now, m) {
+			all = append(all, ownedFact{f, []string{admin.Printable(m.Name)}})
+		}
+	}
+	slices.SortStableFunc(all, func(a, b ownedFact) int { return compareFacts(a.fact, b.fact) })
+	for _, labeled := range ordered.Groups(all, func(f ownedFact) factLabel { return f.label }) {
+		distinct := mergeFacts(labeled)
+		limit := min(len(distinct), labeled[0].label.limit())
+		for _, f := range distinct[:limit] {
+			if len(f.owners) == len(masters) {
+				f.owners = []string{setName(masters[0])}
+			}
+			shown = append(shown, f)
+		}
+		if more := len(distinct) - limit; more > 0 {
+			shown[len(shown)-1].text += fmt.Sprintf("; %s has %d more", setName(masters[0]), more)
+		}
+	}
+	return shown
+}
+
+// mergeFacts lists equal facts once, with all their owners.
+func mergeFacts(list []ownedFact) (merged []ownedFact) {
+	for _, same := range ordered.Groups(list, func(f ownedFact) string { return f.label.String() + f.text }) {
+		f := ownedFact{fact: same[0].fact}
+		for _, g := range same {
+			f.owners = append(f.owners, g.owners...)
+		}
+		f.owners = slices.Compact(f.owners)
+		merged = append(merged, f)
+	}
+	return merged
+}
+
+// factRows has the facts of all sets, by label. One that holds for all of them names none.
 func (s Style) factRows(p *admin.Snapshot) (rows [][]cell) {
-	type owned struct {
-		fact
-		owner string
+	var all []ownedFact
+	var sets []string
+	for _, masters := range setsOf(p) {
+		all, sets = append(all, s.factsOfSet(p.At, masters)...), append(sets, setName(masters[0]))
 	}
-	var shown []owned
-	sets := setsOf(p)
-	isShard := func(name string) bool { m := p.Master(name); return m != nil && m.Cluster != "" }
-	for _, masters := range sets {
-		var all []owned
-		for _, m := range masters {
-			for _, f := range s.facts(p.At, m) {
-				all = append(all, owned{f, admin.Printable(m.Name)})
-			}
+	slices.SortStableFunc(all, func(a, b ownedFact) int { return cmp.Compare(a.label, b.label) })
+	for _, f := range mergeFacts(all) {
+		if !slices.Equal(f.owners, sets) {
+			f.text = human.Few(f.owners, maxNamed) + ": " + f.text
 		}
-		slices.SortStableFunc(all, func(a, b owned) int { return compareFacts(a.fact, b.fact) })
-		for _, labeled := range ordered.Groups(all, func(o owned) factLabel { return o.label }) {
-			distinct := ordered.Groups(labeled, func(o owned) string { return o.text })
-			limit := min(len(distinct), labeled[0].label.limit())
-			for _, same := range distinct[:limit] {
-				if len(same) > 1 {
-					same[0].owner = setName(masters[0])
-				}
-				shown = append(shown, same[0])
-			}
-			if more := len(distinct) - limit; more > 0 {
-				shown[len(shown)-1].text += fmt.Sprintf("; %s has %d more", setName(masters[0]), more)
-			}
-		}
-	}
-	slices.SortStableFunc(shown, func(a, b owned) int { return cmp.Compare(a.label, b.label) })
-	for _, same := range ordered.Groups(shown, func(o owned) string { return o.label.String() + o.text }) {
-		var owners []string
-		for _, o := range same {
-			owners = append(owners, o.owner)
-		}
-		text := same[0].text
-		if len(owners) < len(sets) || slices.ContainsFunc(owners, isShard) {
-			text = human.Few(owners, maxNamed) + ": " + text
-		}
-		rows = append(rows, []cell{{same[0].label.String(), dim}, {text, same[0].color}})
+		rows = append(rows, []cell{{f.label.String(), dim}, f.cell})
 	}
 	return rows
 }
@@ -151,12 +176,16 @@ func proxyHostRows(p *admin.Snapshot) (rows [][]cell) {
 		rows = append(rows, []cell{{"proxies", dim}, {fmt.Sprintf("on %s, with %s %s", plural.Count(len(hosts), "host"),
 			formatCount(int64(clients)), plural.Form(clients, "client", "clients")), plain}})
 	}
+	slices.SortStableFunc(faults, func(a, b []cell) int { return bit.Of(b[2].color == red) - bit.Of(a[2].color == red) })
 	byHost := ordered.Groups(faults, func(row []cell) string { return hostOf(row[1].text) })
 	for i, same := range byHost {
 		if i == maxNamed {
 			return append(rows, []cell{{"proxy", dim}, {fmt.Sprintf("%d more with a fault; see --json", len(byHost)-i), yellow}})
 		}
 		addr, state, detail := same[0][1], same[0][2], same[0][3]
+		if len(same) > 1 {
+			detail.text += fmt.Sprintf("; %s of that host with a fault", plural.Count(len(same), "port"))
+		}
 		rows = append(rows, []cell{{"proxy", dim}, {addr.text + ": " + strings.TrimPrefix(state.text+", ", "up, ") + detail.text, state.color}})
 	}
 	return rows

@@ -96,3 +96,24 @@ func TestSummaryHidesNothing(t *testing.T) {
 		}
 	}
 }
+
+func TestSummaryNamesTheAffectedShards(t *testing.T) {
+	p := snapshotOf(topologytest.Fleet{Hosts: 3, Shards: 20, Copies: 3, Applications: 1})
+	for _, name := range []string{"events/4", "events/9"} {
+		p.Master(name).Detection.Fallback = "old server"
+	}
+	p.Master("events/11").RecentLoss.Unknown = 1
+	p.Master("events/12").Trouble = "disk_error"
+	p.Master("events/13").Health = admin.Degraded
+	p.Master("events/14").Health = admin.Degraded
+	p.Master("orders").Proxies[0].Waiting = 1
+	p.Master("pages").GoneProxies = []topology.Proxy{{Addr: "10.0.1.1:6401", LastSeen: p.At}}
+	p.Master("pages").Addr = strings.Repeat("long.", 30) + "example:6379"
+	lines := Status(p, Style{Width: 120})
+	text := strings.Join(lines, "\n")
+	for _, want := range []string{"events/4 and events/9: a silent master", "\nevents/11 ", "\nevents/12 ", "\nevents/13 ", "10.0.1.1:6401: gone"} {
+		if !strings.Contains(text, want) || strings.Count(text, "\n\n") > 3 {
+			t.Fatalf("want %q, and no empty line within a table, in:\n%s", want, text)
+		}
+	}
+}
