@@ -72,7 +72,8 @@ writes a counter and reads it back. Each second it prints the successful writes 
 the longest gap between writes, and the last error. Its key starts with "vedette:watch:".
 
 In a cluster, it writes one key in each shard that has slots at the start, and follows
-redirections. The gap is then that of the worst shard. --master also accepts one shard.
+redirections. The gap is then that of the worst shard. --proxy takes the port with which
+applications are configured. Without it, --master also accepts one shard.
 
     vedette watch --sentinel s1:26379,s2:26379,s3:26379 --master mymaster
 

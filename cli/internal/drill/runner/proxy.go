@@ -53,7 +53,7 @@ func (s *Session) tryProxy(ctx context.Context, addr, master string) error {
 	v, err := s.d.Data(ctx, addr, "DEL", key)
 	switch to, kind := shards.Redirection(addr, v); {
 	case kind != "MOVED":
-	case to == master:
+	case s.nodeID(ctx, to) == s.nodeID(ctx, master):
 		return errors.New("that is a node of the cluster")
 	default: // the proxy's port for the shard
 		v, err = s.d.Data(ctx, to, "DEL", key)
@@ -65,6 +65,15 @@ func (s *Session) tryProxy(ctx context.Context, addr, master string) error {
 		return errors.New("it does not forward to " + master)
 	}
 	return nil
+}
+
+// nodeID returns the ID of a cluster node, or the error. A proxy has other IDs than the nodes behind it.
+func (s *Session) nodeID(ctx context.Context, addr string) string {
+	v, err := s.d.Data(ctx, addr, "CLUSTER", "MYID")
+	if err != nil {
+		return addr + ": " + err.Error()
+	}
+	return v.Text()
 }
 
 // newProxyProbe returns a traffic generator that writes through the proxy, or nil if there is no proxy.
