@@ -163,7 +163,7 @@ func (w *watchWriter) disconnect() {
 // connect discovers the master and connects to it. In a cluster, it starts from each shard in turn.
 func (w *watchWriter) connect(ctx context.Context) (err error) {
 	if w.proxy != "" {
-		return w.open(ctx, w.proxy)
+		return w.openProxy(ctx)
 	}
 	master, err := w.discover(ctx)
 	if unavailable := (admin.UnreachableError{}); errors.As(err, &unavailable) {
@@ -173,6 +173,16 @@ func (w *watchWriter) connect(ctx context.Context) (err error) {
 	}
 	if err = w.open(ctx, master); err == nil && len(w.names) > 1 && w.addWriters != nil {
 		err = w.chooseSlots(ctx)
+	}
+	return err
+}
+
+func (w *watchWriter) openProxy(ctx context.Context) error {
+	err := w.open(ctx, w.proxy)
+	if plaintext, isLocal := w.access.ForLocalProxy(w.proxy, err); isLocal {
+		w.access = plaintext
+		w.lastOK.Store(time.Now().UnixMilli()) // the failed handshake is no outage
+		return w.open(ctx, w.proxy)
 	}
 	return err
 }

@@ -2,8 +2,12 @@ package admin
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"net"
 	"slices"
+
+	"github.com/vedette-ha/vedette/internal/tlsconfig"
 )
 
 // Any client with +sentinel|proxy can register a proxy at any address. This file holds the only code
@@ -69,6 +73,31 @@ func (p registeredProxy) reachable() bool {
 		return isLoopback(p.sentinel)
 	}
 	return !p.local
+}
+
+// ForLocalProxy returns the access for a proxy that the operator has named, after a connection to it has failed with
+// err. It reports whether that is a local proxy, which serves its host without TLS although the data servers use it.
+// The result connects only to loopback addresses.
+func (a Access) ForLocalProxy(addr string, err error) (Access, bool) {
+	var mismatch tlsconfig.TLSMismatchError
+	if !isLoopback(addr) || !errors.As(err, &mismatch) || mismatch.PeerUsesTLS {
+		return a, false
+	}
+	if a.Node.Reload != nil {
+		a.Node = a.Node.Reload(a.Node)
+	}
+	dial := a.Node.Dial
+	if dial == nil {
+		dial = new(net.Dialer).DialContext
+	}
+	a.Node.TLS, a.Node.Reload = nil, nil
+	a.Node.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
+		if !isLoopback(addr) {
+			return nil, fmt.Errorf("the proxy redirects to %s, which is not a loopback address and so needs TLS", addr)
+		}
+		return dial(ctx, network, addr)
+	}
+	return a, true
 }
 
 func isLoopback(addr string) bool {

@@ -1,11 +1,15 @@
 package admin
 
 import (
+	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
+	"net"
 	"testing"
 
 	"github.com/vedette-ha/vedette/internal/client"
+	"github.com/vedette-ha/vedette/internal/tlsconfig"
 )
 
 // A registration alone gets a proxy no credentials, and no tool connects to another host's local proxy.
@@ -42,6 +46,22 @@ func TestClassifyProxies(t *testing.T) {
 		a := Access{Node: tt.node, Listed: func(addr string) bool { return addr == "listed:6380" }}
 		if got := fmt.Sprint(a.classifyProxies(all)); got != tt.want {
 			t.Errorf("%s: %s, want %s", name, got, tt.want)
+		}
+	}
+}
+
+func TestOnlyLoopbackIsReachedWithoutTLS(t *testing.T) {
+	errDialed, plaintext := errors.New("dialed"), tlsconfig.TLSMismatchError{}
+	a := Access{Node: client.Options{TLS: new(tls.Config), Dial: func(context.Context, string, string) (net.Conn, error) { return nil, errDialed }}}
+	for addr, err := range map[string]error{"192.0.2.1:6379": plaintext, "127.0.0.1:1": errDialed, "127.0.0.1:2": nil} {
+		if got, isLocal := a.ForLocalProxy(addr, err); isLocal || got.Node.TLS == nil {
+			t.Errorf("%s is reached without TLS after %v", addr, err)
+		}
+	}
+	local, isLocal := a.ForLocalProxy("127.0.0.1:6379", plaintext)
+	for addr, allowed := range map[string]bool{"127.0.0.1:6401": true, "192.0.2.1:6401": false} {
+		if _, err := local.Node.Dial(t.Context(), "tcp", addr); !isLocal || local.Node.TLS != nil || errors.Is(err, errDialed) != allowed {
+			t.Errorf("%s: %v", addr, err)
 		}
 	}
 }

@@ -27,7 +27,10 @@ func (s *Session) chooseProxy(ctx context.Context, m *admin.Master) (c drill.Pro
 	if s.o.Proxy == NoProxy {
 		return c
 	}
+	s.toProxy = s.o.Access
 	if s.o.Proxy != "" {
+		_, err := s.d.Data(ctx, s.o.Proxy, "PING")
+		s.toProxy, _ = s.toProxy.ForLocalProxy(s.o.Proxy, err)
 		return drill.ProxyChoice{Addr: s.o.Proxy, Explicit: true, Err: s.tryProxy(ctx, s.o.Proxy, m.Addr)}
 	}
 	proxies := s.d.Proxies(ctx, s.name)
@@ -50,13 +53,15 @@ func (s *Session) tryProxy(ctx context.Context, addr, master string) error {
 	if _, err := s.d.Data(ctx, master, "SET", key, "1", "EX", 60); err != nil {
 		return errors.New("the test write to the master failed")
 	}
-	v, err := s.d.Data(ctx, addr, "DEL", key)
+	proxy := admin.Open(s.toProxy)
+	defer proxy.Close()
+	v, err := proxy.Data(ctx, addr, "DEL", key)
 	switch to, kind := shards.Redirection(addr, v); {
 	case kind != "MOVED":
-	case s.nodeID(ctx, to) == s.nodeID(ctx, master):
+	case nodeID(ctx, proxy, to) == nodeID(ctx, s.d, master):
 		return errors.New("that is a node of the cluster")
 	default: // the proxy's port for the shard
-		v, err = s.d.Data(ctx, to, "DEL", key)
+		v, err = proxy.Data(ctx, to, "DEL", key)
 	}
 	if err != nil {
 		return errors.New(client.Reason(err))
@@ -68,8 +73,8 @@ func (s *Session) tryProxy(ctx context.Context, addr, master string) error {
 }
 
 // nodeID returns the ID of a cluster node, or the error. A proxy has other IDs than the nodes behind it.
-func (s *Session) nodeID(ctx context.Context, addr string) string {
-	v, err := s.d.Data(ctx, addr, "CLUSTER", "MYID")
+func nodeID(ctx context.Context, d *admin.Deployment, addr string) string {
+	v, err := d.Data(ctx, addr, "CLUSTER", "MYID")
 	if err != nil {
 		return addr + ": " + err.Error()
 	}
@@ -85,7 +90,7 @@ func (s *Session) newProxyProbe() *probe.Probe {
 	for _, sc := range s.scenarios {
 		outage = max(outage, s.objectives(sc).MaxOutage)
 	}
-	return probe.New(probe.Config{FixedAddr: s.proxy.Addr, Plain: true, DetectDuplicates: true, Node: s.o.Access.Node, Writers: s.o.Writers,
+	return probe.New(probe.Config{FixedAddr: s.proxy.Addr, Plain: true, DetectDuplicates: true, Node: s.toProxy.Node, Writers: s.o.Writers,
 		Every: s.o.Every, Timeout: time.Duration(outage) + proxyTimeoutMargin, Prefix: s.prefix + "proxy:", Slots: s.slots, TTL: probeKeyTTL})
 }
 

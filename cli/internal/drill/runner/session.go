@@ -56,6 +56,7 @@ type Session struct {
 	executor  *executor
 	probe     *probe.Probe
 	proxy     drill.ProxyChoice
+	toProxy   admin.Access // how to connect to it
 	proxied   *probe.Probe // the writers behind the proxy, or nil
 	name      string       // master name
 	prefix    string       // prefix of the probe's keys
