@@ -1,13 +1,11 @@
 package console
 
 import (
-	"cmp"
 	"fmt"
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/admin"
 	"github.com/vedette-ha/vedette/internal/diagnosis"
-	"github.com/vedette-ha/vedette/internal/text/bit"
 	"github.com/vedette-ha/vedette/internal/text/human"
 	"github.com/vedette-ha/vedette/internal/topology"
 )
@@ -16,7 +14,7 @@ import (
 type fact struct {
 	label factLabel
 	cell
-	urgent bool      // the summary prefers it to others with its label
+	urgent bool      // the summary shows it, however many other facts there are
 	at     time.Time // when it happened; zero for a state
 }
 
@@ -35,19 +33,6 @@ const (
 
 func (l factLabel) String() string {
 	return [...]string{"change", "cache", "guarantee", "detection", "migration", "last failover", "last backup"}[l]
-}
-
-// limit returns how many facts with the label the summary shows for one set or cluster.
-func (l factLabel) limit() int {
-	if l == factChange {
-		return maxNamed
-	}
-	return 1
-}
-
-// compareFacts orders the urgent facts first, and then the newest.
-func compareFacts(a, b fact) int {
-	return cmp.Or(bit.Of(b.urgent)-bit.Of(a.urgent), b.at.Compare(a.at))
 }
 
 // facts returns what status says about m besides the state of its processes.
@@ -69,6 +54,7 @@ func (s Style) facts(now time.Time, m *admin.Master) (list []fact) {
 	}
 	if m.MigrationPhase != "" {
 		state(factMigration, admin.Printable(fmt.Sprintf("from %s, in the phase %s; see vedette migrate status", m.MigrationSource, m.MigrationPhase)))
+		list[len(list)-1].urgent = true
 	}
 	if m.Last != nil {
 		list = append(list, fact{factFailover, cell{lastFailover(now, m, s), plain}, m.Last.Lost != 0 && m.RecentLoss.Label() != "", m.Last.Switched})

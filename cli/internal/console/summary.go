@@ -6,12 +6,10 @@ import (
 	"net"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/vedette-ha/vedette/internal/admin"
 	"github.com/vedette-ha/vedette/internal/ordered"
 	"github.com/vedette-ha/vedette/internal/text/bit"
-	"github.com/vedette-ha/vedette/internal/text/human"
 	"github.com/vedette-ha/vedette/internal/text/plural"
 )
 
@@ -98,67 +96,6 @@ func setRow(p *admin.Snapshot, masters ...*admin.Master) []cell {
 		row[4].text, row[5].text = formatCount(total.Ops), memoryText(&total.Node)
 	}
 	return row
-}
-
-// ownedFact is a fact with the names of the masters, or of the cluster, that it is about.
-type ownedFact struct {
-	fact
-	owners []string
-}
-
-// factsOfSet returns the first few facts of each label that a replica set or the shards of a cluster have.
-func (s Style) factsOfSet(now time.Time, masters []*admin.Master) (shown []ownedFact) {
-	var all []ownedFact
-	for _, m := range masters {
-		for _, f := range s.facts(now, m) {
-			all = append(all, ownedFact{f, []string{admin.Printable(m.Name)}})
-		}
-	}
-	slices.SortStableFunc(all, func(a, b ownedFact) int { return compareFacts(a.fact, b.fact) })
-	for _, labeled := range ordered.Groups(all, func(f ownedFact) factLabel { return f.label }) {
-		distinct := mergeFacts(labeled)
-		limit := min(len(distinct), labeled[0].label.limit())
-		for _, f := range distinct[:limit] {
-			if len(f.owners) == len(masters) {
-				f.owners = []string{setName(masters[0])}
-			}
-			shown = append(shown, f)
-		}
-		if more := len(distinct) - limit; more > 0 {
-			shown[len(shown)-1].text += fmt.Sprintf("; %s has %d more", setName(masters[0]), more)
-		}
-	}
-	return shown
-}
-
-// mergeFacts lists equal facts once, with all their owners.
-func mergeFacts(list []ownedFact) (merged []ownedFact) {
-	for _, same := range ordered.Groups(list, func(f ownedFact) string { return f.label.String() + f.text }) {
-		f := ownedFact{fact: same[0].fact}
-		for _, g := range same {
-			f.owners = append(f.owners, g.owners...)
-		}
-		f.owners = slices.Compact(f.owners)
-		merged = append(merged, f)
-	}
-	return merged
-}
-
-// factRows has the facts of all sets, by label. One that holds for all of them names none.
-func (s Style) factRows(p *admin.Snapshot) (rows [][]cell) {
-	var all []ownedFact
-	var sets []string
-	for _, masters := range setsOf(p) {
-		all, sets = append(all, s.factsOfSet(p.At, masters)...), append(sets, setName(masters[0]))
-	}
-	slices.SortStableFunc(all, func(a, b ownedFact) int { return cmp.Compare(a.label, b.label) })
-	for _, f := range mergeFacts(all) {
-		if !slices.Equal(f.owners, sets) {
-			f.text = human.Few(f.owners, maxNamed) + ": " + f.text
-		}
-		rows = append(rows, []cell{{f.label.String(), dim}, f.cell})
-	}
-	return rows
 }
 
 // proxyHostRows counts the hosts that run a proxy, and names those on which one has a fault.

@@ -30,6 +30,9 @@ func snapshotOf(fleet topologytest.Fleet) *admin.Snapshot {
 				m.Last = &admin.Failover{Switched: p.At.Add(-time.Minute), Old: r.Addr, New: m.Addr, Kind: "automatic"}
 			}
 		}
+		for _, setting := range []string{"maxmemory", "timeout", "hz"} {
+			m.Changes = append(m.Changes, topology.Change{At: p.At.Add(-time.Minute), Kind: topology.ChangeSetting, Text: setting + " changed", Addrs: []string{m.Addr}})
+		}
 		found := diagnosis.Diagnose(s)
 		for _, f := range found {
 			m.Health = max(m.Health, f.Health)

@@ -188,6 +188,8 @@ func TestTenSetsLoseAHost(t *testing.T) {
 			pauses = append(pauses, app.LongestPause().Round(time.Millisecond))
 		}
 		t.Logf("PAUSES without %s: longest %v of %v", host, slices.Max(pauses), pauses)
+		f.AwaitOutput("vedette status | tee status.txt", "DEGRADED: The host "+host+" is unreachable")
+		f.Run("cat status.txt; [ $(wc -l < status.txt) -le 40 ]") // one screen
 		f.PowerOn(host)
 	}
 }
