@@ -125,9 +125,7 @@ func (s Style) master(p *admin.Snapshot, m *admin.Master) []string {
 		replicas = append(replicas, replicaRow(&m.Replicas[i]))
 	}
 	lines = append(lines, s.rows(gap, slices.Concat(master, condenseNormal("replicas", replicas), condenseNormal("proxies", proxyRows(p.At, m))))...)
-	if len(p.Masters) <= maxDetailedMasters { // otherwise the summary has them
-		lines = append(lines, s.factLines(gap, s.facts(p.At, m))...)
-	}
+	lines = append(lines, s.factLines(gap, s.facts(p.At, m))...)
 	return append(lines, "")
 }
 

@@ -73,11 +73,17 @@ func setRow(p *admin.Snapshot, masters ...*admin.Master) []cell {
 	var total admin.Master
 	var eligible, replicas, down int
 	for _, m := range masters {
-		total.Health, down, replicas = max(total.Health, healthOf(p, m)), down+bit.Of(!m.Up), replicas+len(m.Replicas)
-		total.RecentLoss.Bytes, total.RecentLoss.Unknown = total.RecentLoss.Bytes+m.RecentLoss.Bytes, total.RecentLoss.Unknown+m.RecentLoss.Unknown
+		total.Health = max(total.Health, healthOf(p, m))
+		total.RecentLoss.Bytes += m.RecentLoss.Bytes
+		total.RecentLoss.Unknown += m.RecentLoss.Unknown
 		if m.Up {
-			total.Ops, total.Memory, total.MaxMemory = total.Ops+max(m.Ops, 0), total.Memory+max(m.Memory, 0), total.MaxMemory+m.MaxMemory
+			total.Ops += max(m.Ops, 0)
+			total.Memory += max(m.Memory, 0)
+			total.MaxMemory += m.MaxMemory
+		} else {
+			down++
 		}
+		replicas += len(m.Replicas)
 		for i := range m.Replicas {
 			eligible += bit.Of(m.Replicas[i].Unfit == "")
 		}

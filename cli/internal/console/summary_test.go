@@ -120,3 +120,15 @@ func TestSummaryNamesTheAffectedShards(t *testing.T) {
 		}
 	}
 }
+
+// The newer changes of other sets must not displace the one that may have caused a fault.
+func TestOnlyFaultySetKeepsItsFacts(t *testing.T) {
+	p := snapshotOf(topologytest.Fleet{Hosts: 3, Shards: 4, Copies: 3})
+	p.Health = admin.Degraded
+	m := p.Master("pages")
+	m.Health = admin.Degraded
+	m.Changes = []topology.Change{{At: p.At.Add(-5 * time.Minute), Kind: topology.ChangeSetting, Text: "maxclients changed"}}
+	if text := strings.Join(Status(p, Style{Width: 200}), "\n"); !strings.Contains(text, "maxclients changed") {
+		t.Errorf("the change is missing from:\n%s", text)
+	}
+}
