@@ -3,6 +3,7 @@ package info
 import (
 	"cmp"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -147,6 +148,8 @@ func (p *serverParser) addReplica(r Replica) {
 	}
 	addr := Addr{Host: r.Host, Port: port}
 	p.Replicas = append(p.Replicas, addr)
+	// A dead link stays listed until repl-timeout, ahead of the one that has replaced it.
+	p.Acks = slices.DeleteFunc(p.Acks, func(a Ack) bool { return a.Addr == addr && port != 0 })
 	if r.Online && r.Offset >= 0 {
 		p.Acks = append(p.Acks, Ack{Addr: addr, Offset: r.Offset})
 	}
