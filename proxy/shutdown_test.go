@@ -14,9 +14,11 @@ func TestShutdownIsPrompt(t *testing.T) {
 		input, output string
 		limit         time.Duration
 	}{
-		{"BLPOP jobs 0\r\n", "*-1\r\n", 0},
+		{"BLPOP jobs 30\r\n", "*-1\r\n", 0},
+		{"PING\r\nBLPOP jobs 0\r\n", "+PONG\r\n", 0}, // without a timeout, a client does not expect nil
 		{"BZPOPMIN jobs 30\r\nINCR n\r\n", "*-1\r\n", 0},
-		{"XREAD BLOCK 0 STREAMS s $\r\n", "*-1\r\n", 0},
+		{"XREAD BLOCK 30000 STREAMS s $\r\n", "*-1\r\n", 0},
+		{"PING\r\nXREAD BLOCK 0 STREAMS s $\r\n", "+PONG\r\n", 0},
 		{"SUBSCRIBE c\r\n", ":1\r\n", 0},
 		{"MONITOR\r\n", "", 0},
 		{"WATCH k\r\n", "+OK\r\n", 200 * time.Millisecond},

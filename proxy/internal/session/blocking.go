@@ -60,10 +60,9 @@ func (s *Session) blockingDeadline() time.Duration {
 	if r == nil || r.resolved != nil || s.mayHaveRun() || s.phase == Active && len(s.link.internal) > 0 || s.state.subscribed() && !s.state.resp3 {
 		return 0
 	}
-	args := s.shared.parse(s.bytesOf(r, 0))
-	timeout, _ := blockingTimeout(r, args)
+	timeout := s.nilTimeout(r)
 	switch {
-	case timeout == 0 || !timesOutWithNil(args):
+	case timeout == 0:
 		return 0
 	case r.blockedBefore || s.stall.outage:
 		return r.startedAt + timeout
@@ -72,6 +71,15 @@ func (s *Session) blockingDeadline() time.Duration {
 	}
 	// After an ordinary stall the server gets the command, because an element may have been there all along.
 	return max(r.startedAt+timeout, s.stall.since+maxOrdinaryStall)
+}
+
+// nilTimeout returns the time after which a blocking command returns nil, or 0 if it never does.
+func (s *Session) nilTimeout(r *request) time.Duration {
+	args := s.shared.parse(s.bytesOf(r, 0))
+	if timeout, _ := blockingTimeout(r, args); timesOutWithNil(args) {
+		return timeout
+	}
+	return 0
 }
 
 // timesOutWithNil reports whether nil is a possible reply to a blocking command. TS.READ returns what it

@@ -81,7 +81,7 @@ func (st *Stop) Settle(handover, overdue bool) (ready bool) {
 	case keep && canSave(s):
 		return known || overdue
 	case known, overdue && !st.awaitsServer() && !s.mayHaveRun():
-		if r := s.waitingBlocker(); r != nil && timesOutWithNil(s.shared.parse(s.bytesOf(r, 0))) {
+		if r := s.waitingBlocker(); r != nil && s.nilTimeout(r) > 0 {
 			s.deliver(s.nullReply())
 		}
 		s.Close(Shutdown)
