@@ -15,6 +15,9 @@ import (
 // registerWithin is how long proxies may take to find a sentinel that has started, or a new master name.
 const registerWithin = 15 * time.Second
 
+// maxSurgeTime is how long a rolling update may run a proxy beside the one that it replaces.
+const maxSurgeTime = time.Minute
+
 // Absent returns the proxies of the roster that do not run, followed by the others that were stopped with clients.
 // It also gives the rest their names in the roster, so call it before List and Gone.
 func (reg *Registry) Absent(name string, roster desired.Roster) (list []topology.Proxy) {
@@ -56,6 +59,7 @@ func (reg *Registry) Absent(name string, roster desired.Roster) (list []topology
 			list = append(list, topology.Proxy{ID: p.Addr, Addr: p.Addr, Name: p.Addr, Local: true})
 		}
 	}
+	g.forgetReplaced(running)
 	for _, r := range g.gone {
 		if r.Sentinel == "" && time.Since(r.at) >= GoneAfter && (r.name != "" || r.Leaving && r.lastClients > 0) {
 			p := reg.describe(r)
@@ -64,6 +68,30 @@ func (reg *Registry) Absent(name string, roster desired.Roster) (list []topology
 		}
 	}
 	return list
+}
+
+// isAddition reports whether a proxy that registers for the first time has just started, at a new address.
+func (g *Group) isAddition(r *Registration) bool {
+	for _, other := range g.members {
+		if r.sharesAddress(other) {
+			return false
+		}
+	}
+	return time.Since(g.created) >= registerWithin && !slices.ContainsFunc(g.gone, r.sharesAddress)
+}
+
+// forgetReplaced drops one unlisted proxy that was stopped for each that was added in its place, as pods are.
+func (g *Group) forgetReplaced(running []*Registration) {
+	g.gone = slices.DeleteFunc(g.gone, func(old *Registration) bool {
+		if old.name != "" || !old.Leaving {
+			return false
+		}
+		i := slices.IndexFunc(running, func(r *Registration) bool { return r.name == "" && r.addedAt.After(old.at.Add(-maxSurgeTime)) })
+		if i >= 0 {
+			running[i].addedAt = time.Time{}
+		}
+		return i >= 0
+	})
 }
 
 // identity is a key by which a registration matches a proxy of the roster.

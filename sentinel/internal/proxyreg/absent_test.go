@@ -86,3 +86,46 @@ func TestManyProxiesMayRestartTogether(t *testing.T) {
 		}
 	})
 }
+
+// A rolling update starts each proxy's successor at another address, before or after it stops the old one.
+func TestReplacedProxyIsNotAbsent(t *testing.T) {
+	for name, tc := range map[string]struct {
+		before, after string // the host of a proxy that starts before, or after, the two stops
+		absent        int
+	}{
+		"no successor":             {absent: 2},
+		"one successor":            {before: "new", absent: 1},
+		"two successors":           {before: "new", after: "newer"},
+		"another one is restarted": {before: "steady", absent: 2},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			reg := newRegistry()
+			running := map[string]string{"a": "a", "b": "b", "steady": "steady"} // ID by host
+			pass := func(d time.Duration) {
+				for end := time.Now().Add(d); time.Now().Before(end); time.Sleep(time.Second) {
+					for host, id := range running {
+						register(t, reg, 0, proxymsg.Heartbeat{ID: id, Host: host, Port: 1, Clients: 3})
+					}
+					reg.Live("m")
+				}
+			}
+			start := func(host string) {
+				if host != "" {
+					running[host] = host + "-started"
+				}
+				pass(10 * time.Second)
+			}
+			pass(30 * time.Second)
+			start(tc.before)
+			for _, host := range []string{"a", "b"} {
+				register(t, reg, 0, proxymsg.Heartbeat{ID: host, Host: host, Port: 1, Leaving: true})
+				delete(running, host)
+			}
+			pass(10 * time.Second)
+			start(tc.after)
+			if got := reg.Absent("m", desired.Roster{}); len(got) != tc.absent {
+				t.Errorf("%s: %d proxies are absent, want %d", name, len(got), tc.absent)
+			}
+		})
+	}
+}

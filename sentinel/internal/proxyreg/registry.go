@@ -108,17 +108,25 @@ type Registration struct {
 
 	name        string // in the roster, now or formerly
 	lastClients int    // before it began to shut down
+	// addedAt is when the proxy started at a new address. It is zero once the proxy has replaced another.
+	addedAt time.Time
 }
 
 // IsSilent reports whether the next heartbeat is overdue.
 func (r *Registration) IsSilent() bool { return time.Since(r.at) > silentAfter }
+
+func (r *Registration) sharesAddress(other *Registration) bool {
+	return r.Host == other.Host && r.Port == other.Port
+}
 
 // Register records a heartbeat, and returns the master's drain order. Its error is a reply for the proxy.
 func (reg *Registry) Register(name string, r *Registration) (proxymsg.DrainOrder, error) {
 	r.at = time.Now()
 	g := reg.ensureGroup(name)
 	if old := g.members[r.ID]; old != nil {
-		r.name, r.lastClients = old.name, old.lastClients
+		r.name, r.lastClients, r.addedAt = old.name, old.lastClients, old.addedAt
+	} else if g.isAddition(r) {
+		r.addedAt = r.at
 	}
 	if !r.Leaving {
 		r.lastClients = r.Clients
@@ -133,7 +141,7 @@ func (reg *Registry) Register(name string, r *Registration) (proxymsg.DrainOrder
 	if old := g.members[r.ID]; r.Embedded || old == nil || !old.Embedded {
 		g.members[r.ID] = r
 	}
-	g.gone = slices.DeleteFunc(g.gone, func(old *Registration) bool { return old.Host == r.Host && old.Port == r.Port })
+	g.gone = slices.DeleteFunc(g.gone, r.sharesAddress)
 	g.Notify()
 	return g.Order, nil
 }
