@@ -4,7 +4,7 @@
 # to publish the ports.
 FROM scratch
 COPY root /
-COPY --chown=65532:65532 data /data
+COPY --chown=65532:65532 volume /
 ENV PATH=/usr/local/bin:/bin VEDETTE_PROTECTED_MODE=no
 USER 65532:65532
 WORKDIR /data

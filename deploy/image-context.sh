@@ -7,7 +7,8 @@ set -eu
 umask 022
 binary=$1 context=$2
 bin="$context/root/usr/local/bin"
-mkdir -p "$context/data" "$bin" "$context/root/bin"
+mkdir -p "$context/volume/data" "$bin" "$context/root/bin"
+chmod 777 "$context/volume/data" # for any --user
 install -m 755 "$binary" "$context/root/vedette"
 for name in server sentinel cli check-aof check-rdb benchmark; do
   ln -s /vedette "$bin/redis-$name"

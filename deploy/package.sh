@@ -37,7 +37,7 @@ publish "vedette-$version-linux-$arch.tar.gz" "$work/tarball/usr/local" .
 "$here/image-context.sh" "$binary" "$work/context"
 mkdir "$work/image"
 archive 0 "$work/context/root" . > "$work/image/root.tar"
-archive 65532 "$work/context" data > "$work/image/data.tar"
+archive 65532 "$work/context/volume" --mode=go=rwX data > "$work/image/data.tar"
 cat > "$work/image/config.json" <<END
 {
   "os": "linux",

@@ -64,7 +64,7 @@ func TestLongDevContainerDefaults(t *testing.T) {
 	tier.Need(t, tier.Full)
 	harness.Parallel(t)
 	s := newSandbox(t)
-	for _, start := range []string{"docker run -d --name $NAME --network $NAME --read-only $NAME dev", "docker kill $NAME; docker wait $NAME; docker start $NAME"} {
+	for _, start := range []string{"docker run -d --name $NAME --network $NAME --read-only --user 12345 $NAME dev", "docker kill $NAME; docker wait $NAME; docker start $NAME"} {
 		s.sh(start)
 		s.awaitHealthy()
 		harness.Equal(t, s.sh("docker exec $NAME /vedette cli incr visits"), "1")
@@ -72,7 +72,7 @@ func TestLongDevContainerDefaults(t *testing.T) {
 	harness.Equal(t, s.sh(`docker exec $NAME sh -c 'set -- /data/*; echo $#'`), "1")
 	s.sh("docker logs $NAME", "add --bind 0.0.0.0")
 	s.fails("docker run --rm --network $NAME $NAME cli -h $NAME ping", "refused")
-	s.fails("docker run --rm --network none --user 1000 $NAME dev", "set TMPDIR or --dir")
+	s.fails("docker run --rm --network none --user 1000 --workdir / $NAME dev", "set TMPDIR or --dir")
 }
 
 // Cluster clients follow the redirections, on the container's network and through published ports.
