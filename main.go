@@ -11,12 +11,14 @@ import (
 
 	"github.com/vedette-ha/vedette/cli"
 	"github.com/vedette-ha/vedette/internal/platform/proctitle"
+	"github.com/vedette-ha/vedette/internal/platform/sysmon"
 )
 
 //go:embed deploy/systemd/vedette-server.service deploy/systemd/vedette-sentinel.service deploy/systemd/vedette-proxy.service deploy/systemd/vedette-backup.service
 var deployFiles embed.FS
 
 func main() {
+	sysmon.Relax()
 	title := proctitle.Take()                         // must run before any code retains a string from os.Args
 	units, _ := fs.Sub(deployFiles, "deploy/systemd") // fails only for a malformed name
 	ctx, stop := signalContext()

@@ -131,15 +131,16 @@ func (d *router) wakeLinks() {
 	}
 }
 
-// pollInterval returns the time between polls of a sentinel. Any goroutine may call it.
-func (d *router) pollInterval() time.Duration {
+// pollInterval returns the time between polls of a sentinel, which is usual in a small fleet without a fault. Any
+// goroutine may call it.
+func (d *router) pollInterval(usual time.Duration) time.Duration {
 	switch until := d.alertUntil.Load(); {
 	case d.migration.watchedBy(d):
 		return alertPollInterval
 	case until != nil && time.Now().Before(*until):
 		return d.alertInterval()
 	}
-	return d.opts.fleet.stretch(pollInterval, maxPollInterval)
+	return d.opts.fleet.stretch(usual, maxPollInterval)
 }
 
 // alertInterval is the time between polls while a failover is likely or running.

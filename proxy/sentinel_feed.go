@@ -9,6 +9,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/client"
 	"github.com/vedette-ha/vedette/internal/discovery"
 	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/internal/tick"
 )
 
 // errFeedRefused ends a feed. The poll on the next connection finds out what is wrong.
@@ -84,7 +85,8 @@ func (f *feed) sendHeartbeat() error {
 		w.BulkString(arg)
 	}
 	w.Bulk(f.encodeHeartbeat(true))
-	f.awaitsAck, f.due = true, time.Now().Add(maxPollInterval)
+	now := time.Now()
+	f.awaitsAck, f.due = true, now.Add(tick.Delay(now, maxPollInterval))
 	f.watchdog.Reset(f.opts.Timeout)
 	_, err := f.conn.NetConn().Write(w.Buf) // the methods of conn belong to the reader
 	return err
@@ -125,7 +127,7 @@ func (f *feed) hurry(d time.Duration) {
 func (f *feed) interval() time.Duration {
 	switch sent := &f.sent; {
 	case !f.order.Active:
-		return f.d.pollInterval()
+		return f.d.pollInterval(maxPollInterval) // changes do not wait for a heartbeat
 	case sent.Drain != f.order.ID:
 		return 0
 	case sent.Busy > 0, sent.Subscribers > 0, !sent.NoSubscribers && sent.Master != f.masterAddr:

@@ -160,7 +160,7 @@ func (l *sentinelLink) serve(ctx context.Context) error {
 // awaitNextPoll returns when the poll after r is due. Meanwhile it acknowledges a new order and reports the progress of
 // a drain. It sends only heartbeats for that, because whole polls by every proxy would slow down the failover.
 func (l *sentinelLink) awaitNextPoll(ctx context.Context, c *client.Conn, r *report) error {
-	interval := l.d.pollInterval()
+	interval := l.d.pollInterval(pollInterval)
 	if r.order.Active {
 		interval = alertPollInterval
 	}

@@ -118,8 +118,10 @@ func (t *topology) replicas() (addrs []string) {
 }
 
 // current returns the responsive sentinels that report the proxy's master, each once.
-func (t *topology) current() (list []report) {
-	for _, r := range t.tracker.Members() {
+func (t *topology) current() []report {
+	members := t.tracker.Members()
+	list := make([]report, 0, len(members))
+	for _, r := range members {
 		if r.Master == t.master() && !slices.ContainsFunc(list, func(o report) bool { return r.ID != "" && o.ID == r.ID }) {
 			list = append(list, t.reports[r.Sentinel])
 		}

@@ -12,8 +12,12 @@ const Hidden = "(hidden)"
 
 // CanonicalName returns the current name of a setting, given any of its aliases.
 func CanonicalName(name string) string {
-	return strings.NewReplacer("slave", "replica", "ziplist", "listpack", "lua-time-limit", "busy-reply-threshold",
-		"primaryauth", "masterauth", "primaryuser", "masteruser").Replace(strings.ToLower(name))
+	name = strings.ToLower(name)
+	for _, alias := range [...][2]string{{"slave", "replica"}, {"ziplist", "listpack"}, {"lua-time-limit", "busy-reply-threshold"},
+		{"primaryauth", "masterauth"}, {"primaryuser", "masteruser"}} {
+		name = strings.ReplaceAll(name, alias[0], alias[1])
+	}
+	return name
 }
 
 // Shown returns the value of a setting for display.

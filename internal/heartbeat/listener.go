@@ -66,8 +66,8 @@ var errUnsupported = errors.New("the server does not send heartbeats")
 type Listener struct {
 	Addr    string         // host:port
 	Options client.Options // dialer, TLS and login; RESP3 and Name are ignored
-	// Report is called on Run's goroutine for every heartbeat, once when they stop, and for every failed
-	// connection. It must not block for long.
+	// Report is called for every heartbeat, once when they stop, and for every failed connection. The calls do
+	// not overlap. It must not block for long.
 	Report func(Report)
 	// Order, if set, returns the line to send with the next acknowledgement, or "". Any goroutine may call it.
 	Order func() string
@@ -77,27 +77,31 @@ type Listener struct {
 func (l Listener) Run(ctx context.Context) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
-	s := subscription{Listener: l, events: make(chan event), timer: time.NewTimer(0), retry: minRetry, conns: map[*conn]bool{}}
+	s := subscription{Listener: l, turn: make(chan struct{}, 1), timer: time.NewTimer(0), retry: minRetry, conns: map[*conn]bool{}}
 	defer s.timer.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case ev := <-s.events:
-			s.handle(ev)
 		case <-s.timer.C:
-			c := s.timeout(ctx)
-			wg.Go(func() { s.receive(ctx, c) })
+			s.inTurn(ctx, func() {
+				if !time.Now().Before(s.due) { // a heartbeat may have come first
+					c := s.timeout(ctx)
+					wg.Go(func() { s.receive(ctx, c) })
+				}
+			})
 		}
 	}
 }
 
-// subscription is the state of one Run. Only Listener and events are shared with the connections.
+// subscription is the state of one Run. Each connection's goroutine handles its own events, because waking
+// another would cost more than a heartbeat.
 type subscription struct {
 	Listener
-	events chan event
+	turn chan struct{} // full while a goroutine uses the fields below
 
 	timer   *time.Timer // starts the next attempt
+	due     time.Time   // of timer
 	retry   time.Duration
 	conns   map[*conn]bool // open connections, including current
 	current *conn          // delivered the last heartbeat; nil once it has ended
@@ -123,6 +127,20 @@ type event struct {
 	err  error
 }
 
+// inTurn runs do with exclusive access to s, unless ctx is done.
+func (s *subscription) inTurn(ctx context.Context, do func()) {
+	s.turn <- struct{}{}
+	defer func() { <-s.turn }()
+	if ctx.Err() == nil {
+		do()
+	}
+}
+
+func (s *subscription) attemptIn(d time.Duration) {
+	s.due = time.Now().Add(d)
+	s.timer.Reset(d)
+}
+
 // timeout reports silence, if it is new, and registers another attempt.
 func (s *subscription) timeout(ctx context.Context) *conn {
 	c := &conn{started: time.Now()}
@@ -134,11 +152,11 @@ func (s *subscription) timeout(ctx context.Context) *conn {
 	s.conns[c] = true
 	switch s.retry = min(2*s.retry, maxRetry); {
 	case s.current != nil:
-		s.timer.Reset(min(s.retry+s.setup, maxRetry))
+		s.attemptIn(min(s.retry+s.setup, maxRetry))
 	case len(s.conns) == 1:
-		s.timer.Reset(SilentAfter + s.setup) // only another dial reveals a link that fails during this handshake
+		s.attemptIn(SilentAfter + s.setup) // only another dial reveals a link that fails during this handshake
 	default:
-		s.timer.Reset(maxRetry) // a new master is busy enough with its clients' handshakes
+		s.attemptIn(maxRetry) // a new master is busy enough with its clients' handshakes
 	}
 	return c
 }
@@ -167,7 +185,7 @@ func (s *subscription) heard(ev event) {
 	}
 	s.closeAttempts()
 	s.current.heardAt, s.silent, s.retry, r.Setup = ev.at, false, minRetry, s.setup
-	s.timer.Reset(SilentAfter)
+	s.attemptIn(SilentAfter)
 	s.Report(r)
 }
 
@@ -176,14 +194,14 @@ func (s *subscription) ended(ev event) {
 	state := stateOf(ev.err)
 	switch {
 	case state == Denied && client.IsTransient(ev.err):
-		s.timer.Reset(maxRetry)
+		s.attemptIn(maxRetry)
 	case state != Disconnected:
 		s.closeAttempts()
-		s.timer.Reset(refusedRetry)
+		s.attemptIn(refusedRetry)
 	case ev.from == s.current && ev.at.Sub(ev.from.started) > maxRetry:
-		s.timer.Reset(0) // a refusal is evidence that the process has exited
+		s.attemptIn(0) // a refusal is evidence that the process has exited
 	case ev.from == s.current, len(s.conns) == 0:
-		s.timer.Reset(s.retry)
+		s.attemptIn(s.retry)
 	}
 	if ev.from == s.current {
 		s.current = nil
@@ -217,28 +235,26 @@ func stateOf(err error) State {
 	return Disconnected
 }
 
-// receive subscribes on c, and sends its heartbeats and its end to s.events.
+// receive subscribes on c, and handles its heartbeats and its end.
 func (s *subscription) receive(ctx context.Context, c *conn) {
-	send := func(b info.Beat, err error) {
-		select {
-		case s.events <- event{from: c, at: time.Now(), beat: b, err: err}:
-		case <-ctx.Done():
-		}
+	handle := func(b info.Beat, err error) {
+		ev := event{from: c, at: time.Now(), beat: b, err: err}
+		s.inTurn(ctx, func() { s.handle(ev) })
 	}
 	server, beat, err := s.subscribe(ctx, c.ctx)
 	if err != nil {
-		send(beat, err)
+		handle(beat, err)
 		return
 	}
 	defer server.Close()
 	defer context.AfterFunc(c.ctx, func() { server.Close() })()
 	_ = server.NetConn().SetDeadline(time.Time{})
 	for err == nil {
-		send(beat, nil)
 		_, _ = server.NetConn().Write(s.acknowledgement()) // the next read reports a failure
+		handle(beat, nil)
 		beat, err = parse(server.Receive(context.Background()))
 	}
-	send(beat, err)
+	handle(beat, err)
 }
 
 func (l Listener) acknowledgement() []byte {

@@ -141,7 +141,7 @@ func TestServerJSONIsCompatible(t *testing.T) {
 func TestNewestLinkOfAReplicaCounts(t *testing.T) {
 	const dead = "role:master\r\nslave0:ip=db2,port=6379,state=online,offset=100,lag=50\r\n"
 	for state, want := range map[string][]Ack{"online": {{Addr: Addr{Host: "db2", Port: 6379}, Offset: 900}}, "send_bulk": {}} {
-		got := ParseServer(dead + "slave1:ip=db2,port=6379,state=" + state + ",offset=900,lag=0\r\n", time.Time{}).Acks
+		got := ParseServer(dead+"slave1:ip=db2,port=6379,state="+state+",offset=900,lag=0\r\n", time.Time{}).Acks
 		if !reflect.DeepEqual(got, want) {
 			t.Errorf("with the new link %s: got %v, want %v", state, got, want)
 		}

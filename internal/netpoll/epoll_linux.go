@@ -71,7 +71,7 @@ type epoll struct {
 	numConns     int         // number of non-nil entries in conns
 	tlsReadBuf   []byte      // scratch buffers shared by all TLS connections
 	tlsWriteBuf  []byte
-	numDelays    uint // number of delay calls so far
+	numSleeps    uint // number of keepTimersExact calls so far
 
 	holdsProcessor bool // see Poller.HoldProcessor
 	busy           bool // the last wait was short
@@ -180,14 +180,11 @@ func (e *epoll) epollWait(timeout time.Duration) (int, error) {
 	return e.block(ms)
 }
 
-// block waits in the way that suits the length of the recent waits.
+// block waits without a processor. Otherwise other goroutines would wait until the runtime takes it away.
 func (e *epoll) block(ms int) (n int, err error) {
+	e.keepTimersExact()
 	start := time.Since(e.startTime)
-	if e.waits.idle() {
-		n, err = e.releasingWait(ms)
-	} else {
-		n, err = unix.EpollWait(e.epfd, e.evs[:], ms)
-	}
+	n, err = e.releasingWait(ms)
 	waited := time.Since(e.startTime) - start
 	e.waits.add(waited)
 	e.busy = n > 0 && waited < time.Millisecond/2 && !e.waits.idle()
@@ -219,7 +216,7 @@ func (e *epoll) sleep(ms int) (n int, err error) {
 	if e.canSleep() {
 		start := int64(time.Since(e.startTime))
 		e.sleepStart.Store(start)
-		n, err = unix.EpollWait(e.epfd, e.evs[:], ms)
+		n, err = e.releasingWait(ms)
 		e.sleepStart.Store(0)
 		e.slept.Add(int64(time.Since(e.startTime)) - start)
 	}
@@ -239,17 +236,22 @@ func (e *epoll) busyTime() time.Duration {
 // timerSlack replaces the kernel's default timer slack of 50 µs.
 const timerSlack = time.Microsecond
 
-// delay sleeps for d in a raw system call, since d is too short for the Go scheduler to use the CPU for
-// other goroutines. Timer slack is per OS thread and the goroutine can migrate, so the slack is set
+// keepTimersExact sets the timer slack. That is per OS thread and the goroutine can migrate, so it is set
 // again periodically.
+func (e *epoll) keepTimersExact() {
+	if e.numSleeps%64 == 0 {
+		_, _, _ = syscall.RawSyscall(unix.SYS_PRCTL, unix.PR_SET_TIMERSLACK, uintptr(timerSlack), 0)
+	}
+	e.numSleeps++
+}
+
+// delay sleeps for d in a raw system call, since d is too short for the Go scheduler to use the CPU for
+// other goroutines.
 func (e *epoll) delay(d time.Duration) {
 	if e.pool != nil {
 		e.pool.publish()
 	}
-	if e.numDelays%64 == 0 {
-		_, _, _ = syscall.RawSyscall(unix.SYS_PRCTL, unix.PR_SET_TIMERSLACK, uintptr(timerSlack), 0)
-	}
-	e.numDelays++
+	e.keepTimersExact()
 	t := unix.NsecToTimespec(int64(d))
 	_, _, _ = syscall.RawSyscall(unix.SYS_NANOSLEEP, uintptr(unsafe.Pointer(&t)), 0, 0)
 }

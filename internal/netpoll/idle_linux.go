@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	// idleWait is the average wait from which an event loop is idle, and releases its processor before it waits.
+	// idleWait is the average wait from which an event loop is idle, and never holds its processor while it waits.
 	idleWait = 2 * time.Millisecond
 	// maxWaitSample limits the weight of one wait. A single pause does not make a busy loop idle, and an idle
 	// one is busy after 16 short waits.

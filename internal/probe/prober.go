@@ -5,6 +5,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/vedette-ha/vedette/internal/tick"
 )
 
 const (
@@ -26,8 +28,11 @@ type Prober struct {
 	expeditedSince time.Time
 }
 
-// New returns a Prober whose batches count from now.
-func New() *Prober { return &Prober{origin: time.Now(), peers: map[string]*peer{}} }
+// New returns a Prober whose batches count from the last tick.
+func New() *Prober {
+	now := time.Now()
+	return &Prober{origin: now.Add(-time.Duration(now.Nanosecond()) % tick.Period), peers: map[string]*peer{}}
+}
 
 // startOf returns when a probe that is due in d starts.
 func (p *Prober) startOf(d time.Duration) time.Time {

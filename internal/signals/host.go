@@ -7,6 +7,7 @@ import (
 
 	"github.com/vedette-ha/vedette/internal/info"
 	"github.com/vedette-ha/vedette/internal/platform/pressure"
+	"github.com/vedette-ha/vedette/internal/tick"
 )
 
 const hostInterval, lateTimer = 3 * time.Second, 500 * time.Millisecond
@@ -14,7 +15,7 @@ const hostInterval, lateTimer = 3 * time.Second, 500 * time.Millisecond
 // WatchHost records the shortages that the kernel reports under root, until ctx ends.
 func (r *Recorder) WatchHost(ctx context.Context, root fs.FS) {
 	held := false
-	for before, at := pressure.Read(root), time.Now(); pause(ctx, hostInterval, nil); {
+	for before, at := pressure.Read(root), time.Now(); tick.Sleep(ctx, hostInterval, nil); {
 		now, elapsed := pressure.Read(root), time.Since(at)
 		starved := false
 		for _, s := range now.Since(before, elapsed) {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/info"
+	"github.com/vedette-ha/vedette/internal/tick"
 )
 
 const (
@@ -24,18 +25,18 @@ func (r *Recorder) CheckStart(ctx context.Context, check func(context.Context) e
 	r.mu.Lock()
 	r.checks = true
 	r.mu.Unlock()
-	for wait := startCheckInterval; pause(ctx, wait, r.checkNow); {
+	for wait := startCheckInterval; tick.Sleep(ctx, wait, r.checkNow); {
 		began := time.Now()
 		err := check(ctx)
 		wait = min(max(startCheckInterval, startCheckShare*time.Since(began)), maxStartCheckInterval)
-		if err != nil && pause(ctx, settleTime, nil) {
+		if err != nil && tick.Sleep(ctx, settleTime, nil) {
 			err, wait = check(ctx), startCheckInterval
 		}
 		if ctx.Err() != nil {
 			return
 		}
 		r.finishStartCheck(began, err)
-		pause(ctx, settleTime, nil)
+		tick.Sleep(ctx, settleTime, nil)
 	}
 }
 
@@ -60,14 +61,4 @@ func (r *Recorder) RequestStartCheck() {
 	case r.checkNow <- struct{}{}:
 	default:
 	}
-}
-
-// pause waits for d or for wake, and reports whether ctx is still active.
-func pause(ctx context.Context, d time.Duration, wake <-chan struct{}) bool {
-	select {
-	case <-time.After(d):
-	case <-wake:
-	case <-ctx.Done():
-	}
-	return ctx.Err() == nil
 }

@@ -7,6 +7,9 @@ import "time"
 //   - Idle: a node pings its own shard frequently, and the other nodes round-robin.
 //   - Active: a node pings every node frequently. It switches to this rate on a configuration change or
 //     an overdue PONG. Gossip about the overdue node makes the others switch too.
+//
+// Under supervision, the sentinels detect failures, so an overdue PONG changes nothing. Otherwise a loaded host
+// would keep the whole cluster at the active rate.
 
 const (
 	// smallCluster is the largest cluster in which the bus can afford frequent PINGs between all nodes
@@ -54,7 +57,7 @@ func (s *State) useActiveRate() {
 
 // overdue reports whether n is late with a PONG, and not yet known to have failed.
 func (s *State) overdue(n *Node) bool {
-	return s.hasTwoRates() && n.Flags&(Myself|Handshake|Failed) == 0 && !n.PingSent.IsZero() &&
+	return s.hasTwoRates() && s.authority.supervisor == "" && n.Flags&(Myself|Handshake|Failed) == 0 && !n.PingSent.IsZero() &&
 		s.since(n.PingSent) > 2*n.roundTrip+overdueSlack
 }
 

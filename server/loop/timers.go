@@ -3,6 +3,8 @@ package loop
 import (
 	"container/heap"
 	"time"
+
+	"github.com/vedette-ha/vedette/internal/tick"
 )
 
 // Timer is a one-shot callback that runs on the event loop.
@@ -58,9 +60,10 @@ func (l *Loop) Cancel(t *Timer) {
 	}
 }
 
-// Every calls fn on the event loop repeatedly until shutdown, waiting period() before each call.
+// Every calls fn on the event loop repeatedly until shutdown, waiting period() before each call. Periodic
+// work shares one wake-up; see package tick.
 func (l *Loop) Every(period func() time.Duration, fn func()) {
-	l.After(period(), func() {
+	l.After(tick.Delay(time.Now(), period()), func() {
 		fn()
 		l.Every(period, fn)
 	})

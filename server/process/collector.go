@@ -142,7 +142,9 @@ func (g *Collector) Tune(ks keyspace.Stats, maxMemory uint64) {
 		return
 	}
 	// Estimate the live heap: objects beyond the dataset size plus a margin are assumed to be garbage.
-	live := min(MeasureHeap().Objects, data+data/4+headroom/4)
+	heap := MeasureHeap()
+	g.idle.noteAllocated(heap.Allocated)
+	live := min(heap.Objects, data+data/4+headroom/4)
 	percent, action := g.decide(data, live, headroom)
 	if g.garbage.takeIfDue(max(headroom/4, data/8), time.Since(g.began)) {
 		action = gcRelease
@@ -192,6 +194,9 @@ func (g *Collector) decide(data, live, headroom int64) (percent int, action gcAc
 	if live > headroom/4 {
 		percent = max(int(100*headroom/live), 25)
 	}
+	if g.idle.isIdle() {
+		percent = min(percent, idlePercent)
+	}
 	if d := percent - g.percent; max(d, -d) <= g.percent/8 {
 		// Skip a small change, because SetGCPercent stops the world.
 		percent = g.percent
@@ -213,19 +218,32 @@ func (g *Collector) collect(action gcAction) {
 	g.nextAt.Store(int64(end + (gcTimeDivisor-1)*(end-begin)))
 }
 
-// An idle server forces a GC to release the memory left over from earlier load. Without new
-// allocations, the runtime would not collect for minutes.
+// An idle server keeps little garbage. It forces a GC to release the memory left over from earlier load, because
+// without new allocations, the runtime would not collect for minutes.
 const (
-	idleCommandRate = 10      // below this many commands per second, the server is idle
-	idleSeconds     = 5       // idle time before the GC
+	idleCommandRate = 100     // below this many commands per second, which monitoring stays under, the server is idle
+	maxIdleBurst    = 2 << 20 // bytes that an idle server may allocate between two calls of Tune
+	idleSeconds     = 5       // quiet time before it counts as idle
+	idlePercent     = 50      // for debug.SetGCPercent
 	minIdleGarbage  = 4 << 20 // bytes; less is not worth a GC
 )
 
 // idleDetector detects that the server has become idle.
 type idleDetector struct {
 	commands  uint64 // command count at the previous check
+	allocated int64  // Heap.Allocated at the previous call of Tune
 	seconds   int    // consecutive idle seconds
 	collected bool   // this idle period has already been handled
+}
+
+func (q *idleDetector) isIdle() bool { return q.seconds >= idleSeconds }
+
+// noteAllocated ends the idle period after a burst of allocations, such as by a load or a few large commands.
+func (q *idleDetector) noteAllocated(total int64) {
+	if total-q.allocated > maxIdleBurst {
+		q.seconds, q.collected = 0, false
+	}
+	q.allocated = total
 }
 
 // TidyWhenQuiet forces a GC once the server has become idle. It is called every second with the number
@@ -238,7 +256,7 @@ func (g *Collector) TidyWhenQuiet(commands uint64) {
 		q.seconds, q.collected = 0, false
 		return
 	}
-	if q.seconds++; q.seconds < idleSeconds || q.collected || g.disabled {
+	if q.seconds++; !q.isIdle() || q.collected || g.disabled {
 		return
 	}
 	q.collected = true

@@ -8,9 +8,10 @@ import (
 
 // Heap holds Go runtime memory statistics, in bytes.
 type Heap struct {
-	Objects int64 // live objects and uncollected garbage
-	Spans   int64 // Objects plus the unused space in their spans
-	Held    int64 // all memory not released to the OS, including stacks and metadata
+	Objects   int64 // live objects and uncollected garbage
+	Spans     int64 // Objects plus the unused space in their spans
+	Held      int64 // all memory not released to the OS, including stacks and metadata
+	Allocated int64 // in total, since the process started
 }
 
 // MeasureHeap returns the current Go runtime memory statistics.
@@ -20,10 +21,11 @@ func MeasureHeap() Heap {
 		{Name: "/memory/classes/heap/unused:bytes"},
 		{Name: "/memory/classes/total:bytes"},
 		{Name: "/memory/classes/heap/released:bytes"},
+		{Name: "/gc/heap/allocs:bytes"},
 	}
 	metrics.Read(samples)
 	at := func(i int) int64 { return int64(samples[i].Value.Uint64()) }
-	return Heap{Objects: at(0), Spans: at(0) + at(1), Held: at(2) - at(3)}
+	return Heap{Objects: at(0), Spans: at(0) + at(1), Held: at(2) - at(3), Allocated: at(4)}
 }
 
 // Usage is consumed CPU time.

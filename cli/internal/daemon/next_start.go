@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"os"
-	"time"
 
 	"github.com/vedette-ha/vedette/cli/internal/startcheck"
 	"github.com/vedette-ha/vedette/cli/internal/systemd"
@@ -14,6 +13,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/platform/fscheck"
 	"github.com/vedette-ha/vedette/internal/platform/pressure"
 	"github.com/vedette-ha/vedette/internal/signals"
+	"github.com/vedette-ha/vedette/internal/tick"
 	"github.com/vedette-ha/vedette/internal/topology"
 )
 
@@ -91,15 +91,10 @@ func (p *process) watchLifecycle(ctx context.Context, check func(context.Context
 		go recorder.WatchHost(ctx, root)
 	}
 	go func() {
-		for tick := time.Tick(exits.RefreshInterval); ; {
-			select {
-			case <-tick:
-				p.exit.Refresh()
-				p.checkUnixSocket(recorder)
-				checkEnabled(recorder, unit)
-			case <-ctx.Done():
-				return
-			}
+		for tick.Sleep(ctx, exits.RefreshInterval, nil) {
+			p.exit.Refresh()
+			p.checkUnixSocket(recorder)
+			checkEnabled(recorder, unit)
 		}
 	}()
 }

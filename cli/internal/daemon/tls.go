@@ -13,6 +13,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/netpoll"
 	"github.com/vedette-ha/vedette/internal/reference/ca"
 	"github.com/vedette-ha/vedette/internal/resolver"
+	"github.com/vedette-ha/vedette/internal/tick"
 	"github.com/vedette-ha/vedette/internal/tlsconfig"
 	"github.com/vedette-ha/vedette/proxy"
 )
@@ -21,12 +22,8 @@ import (
 const certReloadInterval = time.Second
 
 func reloadCertificates(ctx context.Context, id *tlsconfig.Identity, log *zerolog.Logger) {
-	for tick := time.Tick(certReloadInterval); ctx.Err() == nil; {
-		select {
-		case <-tick:
-			id.Renew(log)
-		case <-ctx.Done():
-		}
+	for tick.Sleep(ctx, certReloadInterval, nil) {
+		id.Renew(log)
 	}
 }
 
@@ -66,12 +63,7 @@ func SecureProxyUpstream(ctx context.Context, reload func() (*tls.Config, error)
 	log := o.Log
 	go func() {
 		var logged string
-		for tick := time.Tick(upstreamReloadInterval); ; {
-			select {
-			case <-tick:
-			case <-ctx.Done():
-				return
-			}
+		for tick.Sleep(ctx, upstreamReloadInterval, nil) {
 			if conf, err := reload(); err == nil {
 				current.Store(conf)
 				logged = ""

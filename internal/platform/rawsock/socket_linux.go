@@ -18,6 +18,7 @@ type socket struct {
 	*net.TCPConn
 	raw     syscall.RawConn
 	in, out transfer
+	defers  bool // see DeferReads
 }
 
 // transfer is the system call in progress in one direction.
@@ -43,6 +44,33 @@ func Wrap(conn net.Conn) net.Conn {
 	s := &socket{TCPConn: tcp, raw: raw, in: transfer{trap: unix.SYS_RECVFROM}, out: transfer{trap: unix.SYS_SENDTO, flags: unix.MSG_NOSIGNAL}}
 	s.in.try, s.out.try = s.in.call, s.out.call
 	return s
+}
+
+// deferredBytes is how much input wakes a reader that defers its reads.
+const deferredBytes = 1024
+
+// DeferReads keeps small input from waking the reader of conn, or of the socket below it. Read then returns such
+// input at its deadline, instead of an error. The end of the connection still wakes the reader immediately.
+func DeferReads(conn net.Conn) {
+	switch c := conn.(type) {
+	case *socket:
+		_ = c.raw.Control(func(fd uintptr) { // Read reports a closed connection
+			c.defers = unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_RCVLOWAT, deferredBytes) == nil
+		})
+	case interface{ NetConn() net.Conn }:
+		DeferReads(c.NetConn())
+	}
+}
+
+// readDeferred takes the input that has arrived without waking the reader. If there is none, it returns timeout.
+func (s *socket) readDeferred(p []byte, timeout error) (int, error) {
+	return s.transfer("read", &s.in, func(try func(uintptr) bool) error {
+		ready := false
+		if err := s.raw.Control(func(fd uintptr) { ready = try(fd) }); err != nil || ready {
+			return err
+		}
+		return timeout
+	}, p)
 }
 
 // NetConn returns the underlying connection, like tls.Conn.NetConn.
@@ -79,6 +107,9 @@ func (s *socket) Read(p []byte) (int, error) {
 		return 0, nil
 	}
 	n, err := s.transfer("read", &s.in, s.raw.Read, p)
+	if s.defers && errors.Is(err, os.ErrDeadlineExceeded) {
+		n, err = s.readDeferred(p, err)
+	}
 	if n == 0 && err == nil {
 		err = io.EOF
 	}

@@ -6,3 +6,6 @@ import "net"
 
 // Wrap returns conn.
 func Wrap(conn net.Conn) net.Conn { return conn }
+
+// DeferReads does nothing.
+func DeferReads(net.Conn) {}

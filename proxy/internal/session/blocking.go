@@ -76,10 +76,11 @@ func (s *Session) blockingDeadline() time.Duration {
 // nilTimeout returns the time after which a blocking command returns nil, or 0 if it never does.
 func (s *Session) nilTimeout(r *request) time.Duration {
 	args := s.shared.parse(s.bytesOf(r, 0))
-	if timeout, _ := blockingTimeout(r, args); timesOutWithNil(args) {
-		return timeout
+	if !timesOutWithNil(args) {
+		return 0
 	}
-	return 0
+	timeout, _ := blockingTimeout(r, args)
+	return timeout
 }
 
 // timesOutWithNil reports whether nil is a possible reply to a blocking command. TS.READ returns what it

@@ -12,7 +12,9 @@ import (
 
 	"github.com/vedette-ha/vedette/internal/acl"
 	"github.com/vedette-ha/vedette/internal/heartbeat"
+	"github.com/vedette-ha/vedette/internal/platform/rawsock"
 	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/internal/tick"
 )
 
 const (
@@ -90,10 +92,11 @@ func (p *Publisher) Serve(ctx context.Context, u *acl.User, replies []byte, open
 		}
 		defer nc.Close()
 		defer context.AfterFunc(ctx, func() { nc.Close() })()
+		rawsock.DeferReads(nc) // acknowledgements matter only when the next heartbeat is due
 		s := subscription{nc: nc, out: replies, credit: heartbeat.FirstWindow, heardAt: time.Now()}
 		s.onInput = func(input []byte) { p.handleRestartOrder(u, input) }
 		defer p.track(&s)()
-		for p.entitled(u) && s.send(p.Vitals) && s.wait(untilNextBeat(p.Vitals.Now())) {
+		for p.entitled(u) && s.send(p.Vitals) && s.wait() {
 		}
 	})
 }
@@ -144,16 +147,11 @@ func (s *subscription) send(v *Vitals) bool {
 	return err == nil
 }
 
-// untilNextBeat returns the time from a heartbeat to the next. It shortens the interval slightly until heartbeats
-// fall on its multiples, so that all subscriptions share one wakeup of the process.
-func untilNextBeat(uptime time.Duration) time.Duration {
-	return max(heartbeat.Interval-uptime%heartbeat.Interval, heartbeat.Interval*9/10)
-}
-
 // wait reads acknowledgements until the next heartbeat is due, and reports whether the subscription
 // continues.
-func (s *subscription) wait(d time.Duration) bool {
-	due := time.Now().Add(d)
+func (s *subscription) wait() bool {
+	now := time.Now()
+	due := now.Add(tick.Delay(now, heartbeat.Interval))
 	_ = s.nc.SetReadDeadline(due) // Read reports a closed connection
 	for total := 0; total <= maxInputBytes; {
 		n, err := s.nc.Read(s.in[:])

@@ -106,18 +106,16 @@ func (t *Transport) Handshake(ctx context.Context, nc net.Conn) (net.Conn, error
 
 // DialReplication connects to a master or a replica. A poller can serve the connection without goroutines.
 func (t *Transport) DialReplication(ctx context.Context, network, addr string) (net.Conn, error) {
-	if !t.SecuresReplication() {
-		return t.dialFromSource(ctx, network, addr)
-	}
-	return t.pacer.Dialer(netpoll.TLSTransportDialer(t.dialFromSource, false), t.Identity().ClientConfig)(ctx, network, addr)
+	return t.PeerDialer(t.SecuresReplication())(ctx, network, addr)
 }
 
-// PeerDialer returns the dialer for other servers of the deployment, which binds to bind-source-addr.
+// PeerDialer returns the dialer for other servers of the deployment, which binds to bind-source-addr. The event loop
+// can serve its connections without goroutines.
 func (t *Transport) PeerDialer(secure bool) tlsconfig.Dial {
 	if !secure {
 		return t.dialFromSource
 	}
-	return t.pacer.Dialer(t.dialFromSource, t.Identity().ClientConfig)
+	return t.pacer.Dialer(netpoll.TLSTransportDialer(t.dialFromSource, false), t.Identity().ClientConfig)
 }
 
 // Dialer returns the dialer for any other server.

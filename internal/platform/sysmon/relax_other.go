@@ -1,0 +1,6 @@
+//go:build !linux
+
+package sysmon
+
+// Relax does nothing, and returns false.
+func Relax() bool { return false }
