@@ -32,3 +32,26 @@ func TestUserPagesDoNotLinkToTheSource(t *testing.T) {
 		}
 	}
 }
+
+// Users search the manual for the text of an error. In a table whose first column is "Message", each part of a
+// quoted message between ellipses must therefore be in the source.
+func TestQuotedMessagesExist(t *testing.T) {
+	var source strings.Builder
+	for _, file := range allFiles(t) {
+		if path.Ext(file) == ".go" && !strings.HasSuffix(file, "_test.go") {
+			source.WriteString(readFile(t, file))
+		}
+	}
+	table := regexp.MustCompile(`(?m)^\| Message \|.*\n(\|.*\n)+`)
+	message := regexp.MustCompile("(?m)^\\| `([^`]+)`")
+	for _, page := range userPages(t) {
+		rows := strings.Join(table.FindAllString(readFile(t, page), -1), "")
+		for _, m := range message.FindAllStringSubmatch(rows, -1) {
+			for part := range strings.SplitSeq(m[1], "…") {
+				if !strings.Contains(source.String(), strings.TrimSpace(part)) {
+					t.Errorf("%s quotes %q, but no source file has %q", page, m[1], part)
+				}
+			}
+		}
+	}
+}
