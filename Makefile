@@ -21,7 +21,7 @@ RUNNER = GO='$(GO)' MAKE='$(RUNNER_MAKE)' CGO_ENABLED=0 $(GO) run -pgo=off ./int
 RUNNER_MAKE := $(MAKE)
 RESUME = $(if $(filter-out 0,$(AGAIN)),,-resume -since '$(SINCE)') $(if $(filter-out 0,$(STRICT)),-strict)
 
-.PHONY: build demo test test-packages test-sample test-integration test-e2e test-sim test-long test-all test-report test-hosts hosts test-kubernetes test-crash test-again test-paused chaos nightly check lint-workflows api vulncheck contents bench figures bench-sentinel animation profile fuzz image install deb release clean help
+.PHONY: build demo test test-packages test-sample test-integration test-e2e test-sim test-long test-all test-report test-hosts hosts test-kubernetes test-crash test-again test-paused chaos nightly check lint-workflows api vulncheck contents bench figures bench-sentinel animation profile fuzz image install site deb rpm release clean help
 
 build: ## build ./vedette, a static binary
 	GO=$(GO) deploy/build.sh vedette
@@ -189,10 +189,16 @@ PREFIX ?= /usr/local
 install: build ## install to PREFIX=/usr/local, under DESTDIR: binary, man page, completions, systemd units
 	deploy/install.sh vedette $(PREFIX) $(DESTDIR)
 
-deb: build ## build a Debian package for the host architecture: dist/vedette_*.deb
-	deploy/deb.sh vedette dist
+site: ## build the manual as a site that works offline, and check its links: dist/site/index.html
+	scripts/site/build.py dist/site
 
-release: build ## build tarballs, image archives and their index, the Helm chart, SBOMs and checksums: dist/release
+deb: build site ## build a Debian package for the host architecture: dist/vedette_*.deb
+	MANUAL=dist/site deploy/deb.sh vedette dist
+
+rpm: build site ## build an RPM for the host architecture: dist/vedette-*.rpm
+	MANUAL=dist/site deploy/rpm.sh vedette dist
+
+release: build ## build tarballs, Debian packages, RPMs, image archives and their index, the Helm chart, SBOMs and checksums: dist/release
 	deploy/release.sh vedette dist/release
 
 clean: ## remove build artifacts

@@ -2,6 +2,7 @@
 # Installs a binary with its man page, shell completions, licenses and systemd units.
 # Usage: deploy/install.sh BINARY PREFIX [DESTDIR]
 # If BINARY is cross-compiled, set RUN to a build of the same source that runs on this host.
+# Set MANUAL to the directory that make site has built to install the manual too.
 set -eu
 binary=$1 prefix=$2 to=${3:-}$2
 run=$(realpath "${RUN:-$binary}")
@@ -18,3 +19,8 @@ put share/doc/vedette/sentinel.conf.example < "$here/../sentinel.conf.example"
 for unit in vedette-server vedette-sentinel vedette-proxy vedette-backup; do
 	sed "s|/usr/local/bin/|$prefix/bin/|" "$here/systemd/$unit.service" | put "lib/systemd/system/$unit.service"
 done
+if [ -n "${MANUAL:-}" ]; then
+	rm -rf "$to/share/doc/vedette/manual"
+	cp -RH "$MANUAL" "$to/share/doc/vedette/manual"
+	chmod -R u=rwX,go=rX "$to/share/doc/vedette/manual"
+fi

@@ -3,6 +3,7 @@
 # Usage: deploy/package.sh BINARY ARCH DIR
 # If BINARY is cross-compiled, set RUN to a build of the same source that runs on this host. IMAGE is the
 # image's repository (default vedette). Equal inputs give equal bytes, which Docker and Helm would not.
+# The tarball includes the site in the directory MANUAL, if that is set.
 set -eu
 umask 022
 binary=$1 arch=$2 out=$3

@@ -91,6 +91,9 @@ func TestLongRelease(t *testing.T) {
 	tier.Need(t, tier.Full)
 	harness.Need(t, "skopeo")
 	harness.Need(t, "qemu-aarch64")
+	harness.Need(t, "dpkg-deb")
+	harness.Need(t, "rpmbuild")
+	needSiteTools(t)
 	harness.Parallel(t)
 	s := &sandbox{t: t, dir: t.TempDir()}
 	// Two builds can take longer than a script of the sandbox may.
@@ -105,7 +108,10 @@ func TestLongRelease(t *testing.T) {
 			want = append(want, fmt.Sprintf("vedette-%s-linux-%s.%s: OK", version, arch, kind))
 		}
 	}
-	s.sh("cd out; sha256sum -c SHA256SUMS", want...)
+	s.sh("cd out; sha256sum -c SHA256SUMS", append(want, "_amd64.deb: OK", "_arm64.deb: OK", ".x86_64.rpm: OK", ".aarch64.rpm: OK")...)
+	s.sh("tar -tf out/*-arm64.tar.gz", "manual/index.html")
+	s.sh("dpkg-deb --contents out/*_arm64.deb", "manual/index.html")
+	s.sh("rpm --dbpath $PWD/db -qlp out/*.aarch64.rpm", "manual/index.html")
 	checkImageIndex(s, "out/vedette-"+version+".oci.tar:"+tag, "out")
 	s.sh("qemu-x86_64 amd64/vedette version; qemu-aarch64 arm64/vedette version", "linux/amd64", "linux/arm64")
 }

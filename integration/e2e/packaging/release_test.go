@@ -44,7 +44,9 @@ func TestLongPackages(t *testing.T) {
 	needDocker(t)
 	loaded, built := image+":"+tag, image+":built"
 	t.Cleanup(func() { _ = exec.Command("docker", "rmi", "-f", loaded, built).Run() })
-	sh(`docker load -i first/*.image.tar.gz; "$DEPLOY/image-context.sh" "$BINARY" context; docker build --no-cache -q -t ` + built + " context")
+	load := harness.CodeOf(t, "how-to/install.md", "Getting the binary", "sh")[0]
+	sh("cd first; " + strings.ReplaceAll(load, "amd64", runtime.GOARCH))
+	sh(`"$DEPLOY/image-context.sh" "$BINARY" context; docker build --no-cache -q -t ` + built + " context")
 	format := ""
 	for field := range strings.FieldsSeq("Env User WorkingDir Volumes ExposedPorts StopSignal Healthcheck Entrypoint Cmd") {
 		format += "{{json .Config." + field + "}}\n"

@@ -2,7 +2,7 @@
 # Builds the Docker image of the test hosts unless it exists, and prints its name: Debian with systemd and
 # sshd. It needs root and debootstrap, but no image registry. DEBIAN_MIRROR=URL selects a mirror.
 set -euo pipefail
-packages=systemd,systemd-sysv,dbus,openssh-server,iproute2,iputils-ping,procps,nftables,sudo,redis-server,redis-sentinel
+packages=systemd,systemd-sysv,dbus,openssh-server,iproute2,iputils-ping,procps,nftables,sudo,rpm,redis-server,redis-sentinel
 base=vedette-test-debian:$(echo $packages | sha256sum | head -c 12)
 image=vedette-test-host:$(sha256sum <"$0" | head -c 12)
 
