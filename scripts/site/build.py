@@ -68,14 +68,8 @@ def make_search_offline(site, out):
     """Turns the search index and the search worker into scripts, which is all that file:// may load."""
     index_file = out / "search/search_index.json"
     index = json.loads(index_file.read_text())
-    entries = {entry["location"]: entry for entry in index["docs"]}
-    # The theme takes a page's title and text from its first section, but Debian's MkDocs reorders them.
-    index["docs"] = []
-    for page in site.pages.values():
-        if page.in_navigation:
-            sections = [entries[f"{page.url}#{heading['id']}"] for heading in page.headings]
-            whole = entries[page.url] | {"text": ""} if sections else entries[page.url]
-            index["docs"] += [whole, *sections]
+    searched = {page.url for page in site.pages.values() if page.in_navigation}
+    index["docs"] = [entry for entry in index["docs"] if entry["location"].partition("#")[0] in searched]
     (out / "search/index.js").write_text(f"setSearchIndex({json.dumps(index, sort_keys=True)});\n")
 
     (worker,) = out.glob("assets/javascripts/workers/search.*.min.js")

@@ -8,7 +8,7 @@ each row is a group. A subdirectory is a group too, in the order of its own READ
 import collections
 import math
 import posixpath
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from pages import CHANGELOG, INDEX, plain_text
 
@@ -24,6 +24,7 @@ class Link:
     anchor: str
     chapter: str  # the preceding heading of level 2
     group: str  # the first cell of its table row, if that is plain text
+    secondary: bool = False  # it is outside the chapter that lists its directory
 
 
 def derive(site):
@@ -39,10 +40,11 @@ def derive(site):
 
 def section(site, directory, links):
     readme = site.pages.get(directory + "/README.md")
-    links = links_of(readme) if readme else main_chapter(links, directory)
+    links = links_of(readme) if readme else for_directory(links, directory)
     files, directories = entries(site, directory)
     if not readme:  # its chapter of the index may also list files outside docs/
-        files += sorted({link.path for link in links if link.path in site.pages and not link.path.startswith("docs/")})
+        listed = {link.path for link in links if not link.secondary and link.path in site.pages}
+        files += sorted(path for path in listed if not path.startswith("docs/") and path != CHANGELOG)
 
     items = [item(site, readme.path)] if readme else []
     groups = {}
@@ -91,17 +93,17 @@ def links_of(page):
     return links
 
 
-def main_chapter(links, directory):
-    """Returns the links of the chapter that refers to a directory most often."""
+def for_directory(links, directory):
+    """Marks links as secondary, and groups them by chapter, except in the one that refers to a directory most."""
     counts = collections.Counter(link.chapter for link in links if link.path.startswith(directory + "/"))
     chapter = max(counts, key=counts.get, default=None)
-    return [link for link in links if link.chapter == chapter]
+    return [link if link.chapter == chapter else replace(link, secondary=True, group=link.chapter) for link in links]
 
 
 def main_link(links, path):
     """Returns the first link to a whole page or directory, or else the first to a part of it, or None."""
     matches = [link for link in links if link.path == path or link.path.startswith(path + "/")]
-    return min(matches, key=lambda link: bool(link.anchor), default=None)
+    return min(matches, key=lambda link: (bool(link.anchor), link.secondary), default=None)
 
 
 def in_order(paths, links):
