@@ -68,9 +68,10 @@ class Site:
         elif file.suffix == ".md":
             url = re.sub(r"(^|/)README$", r"\1index", url.removesuffix(".md")) + ".html"
         else:
-            self.files[url] = file.read_bytes()
-            if file.suffix in IMAGE_SUFFIXES or b"\0" in self.files[url]:
-                return path, url
+            data = file.read_bytes()
+            self.files[download_name(path)] = data
+            if file.suffix in IMAGE_SUFFIXES or b"\0" in data:
+                return path, download_name(path)
             url += ".html"
         if path not in self.pages:
             self.pages[path] = Page(path, url)
@@ -87,7 +88,7 @@ class Site:
 
     def _render(self, page):
         text, base = self._markdown(page)
-        if site_name(page.path) in self.files:
+        if download_name(page.path) in self.files:
             render_listing(page, text)
             return
         page.tokens = self._parser.parse(text)
@@ -142,6 +143,11 @@ def site_name(path):
     return re.sub(r"(^|/)\.", r"\1_", name)
 
 
+def download_name(path):
+    """Returns the place of a file's copy. In dist/, Go's tools would take a .go file for part of the module."""
+    return site_name(path) + (".txt" if path.endswith((".go", "go.mod")) else "")
+
+
 def plain_text(inline):
     return "".join(child.content for child in inline.children if child.type in ("text", "code_inline"))
 
@@ -163,9 +169,10 @@ def add_anchor(page, heading, inline):
 
 def render_listing(page, text):
     page.title = html.escape(page.path)
-    name = posixpath.basename(site_name(page.path))
+    name = posixpath.basename(page.path)
+    href = quote(posixpath.basename(download_name(page.path)))
     page.html = (
-        f'<h1>{page.title}</h1>\n<p><a href="{quote(name)}" download>Download this file</a></p>\n'
+        f'<h1>{page.title}</h1>\n<p><a href="{href}" download="{html.escape(name)}">Download this file</a></p>\n'
         + highlight(text, posixpath.splitext(name)[1].lstrip("."))
     )
 

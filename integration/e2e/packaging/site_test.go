@@ -64,11 +64,13 @@ func TestSiteChecks(t *testing.T) {
 	s.sh(`mkdir -p scripts docs/how-to examples; cp -R "$DEPLOY/../scripts/site" scripts`)
 	s.write("CHANGELOG.md", "# Changelog\n")
 	s.write("examples/a.conf", "port 6379\n")
+	s.write("examples/main.go", "package main\n")
 	s.write("docs/README.md", "# Manual\n\n| Area | Tasks |\n| --- | --- |\n| Recover | [Restore](how-to/restore.md#with---force) |\n")
 	s.write("docs/how-to/restore.md", "# Restore\n\n## With `--force`\n\nSee the [examples](../../examples).\n")
 	s.write("docs/how-to/new.md", "# Not in the index\n")
 	const build = "scripts/site/build.py site"
 	s.sh(build + "; cmp examples/a.conf site/source/examples/a.conf")
+	harness.Equal(t, s.sh("find site -name '*.go'"), "") // go test ./... would find them in dist/site
 	s.sh("cat site/index.html", "Recover", `href="how-to/new.html"`)
 
 	s.write("docs/how-to/new.md", "# New\n\n[Gone](gone.md)\n\n```mermaid\npie\n```\n")
