@@ -81,7 +81,7 @@ type benchCase struct {
 
 // suites returns all suites in run order.
 func suites() []suite {
-	return []suite{faultsSuite(), overRedisSuite(), recoverySuite(), referenceSuite(), sweepSuite(), cloudSuite(), idleSuite(), servingSuite(), coresSuite(), typesSuite(), scriptsSuite(), memorySuite(), typeMemorySuite(), stallsSuite(), largeSuite(), snapshotSuite(), fullSyncSuite(), importSuite(), aofSuite(),
+	return []suite{faultsSuite(), overRedisSuite(), recoverySuite(), referenceSuite(), sweepSuite(), cloudSuite(), idleSuite(), fleetSuite(), servingSuite(), coresSuite(), typesSuite(), scriptsSuite(), memorySuite(), typeMemorySuite(), stallsSuite(), largeSuite(), snapshotSuite(), fullSyncSuite(), importSuite(), aofSuite(),
 		backupSuite(), failoverSuite(), noLossSuite(), standbySuite(), readsSuite(), proxySuite(), cacheSuite(), clusterSuite(), shardsSuite(), idleClusterSuite(), proxyShardsSuite(), migrationSuite(), sentinelsSuite(), tlsSuite(), modulesSuite(), searchSuite(), vectorsSuite(), soakSuite()}
 }
 
@@ -96,6 +96,9 @@ func main() {
 }
 
 func run(ctx context.Context, args []string) error {
+	if len(args) > 0 && args[0] == crowdCommand {
+		return runCrowd(ctx, args[1:])
+	}
 	o := defaultOptions()
 	fs := flag.NewFlagSet("bench", flag.ExitOnError)
 	fs.IntVar(&o.pairs, "pairs", 15, "number of interleaved pairs of runs per case")

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -16,7 +15,6 @@ import (
 	"github.com/vedette-ha/vedette/internal/client"
 	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/internal/info"
-	"github.com/vedette-ha/vedette/internal/platform/child"
 	"github.com/vedette-ha/vedette/internal/reference/loopback"
 )
 
@@ -27,28 +25,29 @@ const withoutIdle = "no-idle"
 // proxy, or many other proxies, are idle.
 type idleFault struct {
 	benchCase
-	conns   int
-	proxies int
-	inject  func(context.Context, *loopback.Set, *admin.Deployment) error
+	conns  int
+	inject func(context.Context, *loopback.Set, *admin.Deployment) error
+	crowd  crowd // only in the fleet suite
+}
+
+func failOverAsPlanned(ctx context.Context, s *loopback.Set, a *admin.Deployment) error {
+	_, err := a.Sentinel(ctx, s.Sentinels[0].Addr(), "SENTINEL", "FAILOVER", s.Name)
+	return err
+}
+
+func killFirstServer(_ context.Context, s *loopback.Set, _ *admin.Deployment) error {
+	return s.Servers[0].Signal(sigKill)
+}
+
+func freezeFirstServer(_ context.Context, s *loopback.Set, _ *admin.Deployment) error {
+	return s.Servers[0].Signal(sigStop)
 }
 
 func idleFaults() []idleFault {
-	planned := func(ctx context.Context, s *loopback.Set, a *admin.Deployment) error {
-		_, err := a.Sentinel(ctx, s.Sentinels[0].Addr(), "SENTINEL", "FAILOVER", s.Name)
-		return err
-	}
-	kill := func(_ context.Context, s *loopback.Set, _ *admin.Deployment) error {
-		return s.Servers[0].Signal(sigKill)
-	}
-	freeze := func(_ context.Context, s *loopback.Set, _ *admin.Deployment) error {
-		return s.Servers[0].Signal(sigStop)
-	}
 	return []idleFault{
-		{benchCase{"idle-planned", "Planned failover"}, 2000, 0, planned},
-		{benchCase{"idle-kill", "Master killed"}, 10_000, 0, kill},
-		{benchCase{"idle-freeze", "Master frozen"}, 10_000, 0, freeze},
-		{benchCase{"fleet-planned", "Planned failover"}, 0, 60, planned},
-		{benchCase{"fleet-kill", "Master killed"}, 0, 60, kill},
+		{benchCase: benchCase{"idle-planned", "Planned failover"}, conns: 2000, inject: failOverAsPlanned},
+		{benchCase: benchCase{"idle-kill", "Master killed"}, conns: 10_000, inject: killFirstServer},
+		{benchCase: benchCase{"idle-freeze", "Master frozen"}, conns: 10_000, inject: freezeFirstServer},
 	}
 }
 
@@ -83,32 +82,6 @@ func (f idleFault) idleCount(b *bench, side string) int {
 	return min(f.conns, frontend.MaxClientsForFileLimit()/2-100)
 }
 
-// startProxies starts the other proxies, which are like that of set. They share the CPUs with the deployment.
-func (f idleFault) startProxies(ctx context.Context, b *bench, side string, set *loopback.Set) (fleet []*child.Process, err error) {
-	count := f.proxies
-	if side == withoutIdle {
-		count = 0
-	} else if b.quick {
-		count /= 20
-	}
-	for range count {
-		p := &child.Process{Program: set.Proxy.Program, Env: set.Proxy.Env, Unset: set.Proxy.Unset, Dir: set.Proxy.Dir}
-		if p.Port, err = b.ports.Free(); err != nil {
-			return fleet, err
-		}
-		p.Args = slices.Clone(set.Proxy.Args)
-		p.Args[slices.Index(p.Args, "--port")+1] = strconv.Itoa(p.Port)
-		if err := p.Start(); err != nil {
-			return fleet, err
-		}
-		fleet = append(fleet, p)
-		if err := p.Ready(ctx, siteTimeout); err != nil {
-			return fleet, err
-		}
-	}
-	return fleet, nil
-}
-
 // measure starts a deployment with the idle connections or proxies, and injects the fault while default clients write.
 func (f idleFault) measure(ctx context.Context, b *bench, side string) (metrics, error) {
 	n := f.idleCount(b, side)
@@ -121,14 +94,19 @@ func (f idleFault) measure(ctx context.Context, b *bench, side string) (metrics,
 		return nil, err
 	}
 	defer set.Close()
-	fleet, err := f.startProxies(ctx, b, side, set)
+	if f.crowd.kind != "" {
+		if err := endpointOf(set).fill(ctx, fleetDataset()); err != nil {
+			return nil, err
+		}
+	}
+	fleet, err := f.crowd.start(ctx, b, set)
 	for _, p := range fleet {
 		defer p.Kill()
 	}
 	if err != nil {
 		return nil, err
 	}
-	operator, idle, m := admin.Open(set.Admin), make(idleConns, n), metrics{"connections": float64(n), "proxies": float64(len(fleet))}
+	operator, idle, m := admin.Open(set.Admin), make(idleConns, n), metrics{"connections": float64(n)}
 	defer operator.Close()
 	defer idle.close()
 	if err := idle.open(ctx, set, m); err != nil {
@@ -145,6 +123,12 @@ func (f idleFault) measure(ctx context.Context, b *bench, side string) (metrics,
 	}
 	if master, err := set.Master(ctx); err != nil || master != 0 {
 		return nil, cmp.Or(err, errors.New("the sentinels failed over before the fault"))
+	}
+	if f.crowd.kind == sentinelClients {
+		if err := fleet[0].Signal(sigRush); err != nil {
+			return nil, err
+		}
+		time.Sleep(rushTime / 8)
 	}
 	injected := time.Now()
 	if err := f.inject(ctx, set, operator); err != nil {
@@ -256,9 +240,6 @@ func reportIdleFaults(t *table, j *journal) {
 			continue
 		}
 		title := fmt.Sprintf("%s, %s idle connections: ", f.title, formatMedian(j.values(f.name, vedetteSide, "connections"), 0))
-		if f.proxies > 0 {
-			title = fmt.Sprintf("%s, %s other proxies on the same CPUs: ", f.title, formatMedian(j.values(f.name, vedetteSide, "proxies"), 0))
-		}
 		for _, m := range []struct {
 			key, title string
 			digits     int
