@@ -1,6 +1,7 @@
 package proxy
 
 import (
+	"math/rand/v2"
 	"sync/atomic"
 	"time"
 )
@@ -15,4 +16,11 @@ type fleet struct{ size atomic.Int64 }
 func (f *fleet) stretch(base, limit time.Duration) time.Duration {
 	const maxSize = 1 << 16 // against an overflow
 	return max(base, min(limit, base*time.Duration(min(f.size.Load(), maxSize))/budgetedProxies))
+}
+
+// drawsTurn reports whether this proxy may do now what all proxies want to do at the same time. On average, it lets
+// budgetedProxies of them.
+func (f *fleet) drawsTurn() bool {
+	size := f.size.Load()
+	return size <= budgetedProxies || rand.Int64N(size) < budgetedProxies
 }

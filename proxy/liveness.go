@@ -35,9 +35,28 @@ func (d *router) listenToServer(ctx context.Context, addr string) {
 	for delay := subscribeDelay; sleep(ctx, delay, nil); delay = noHeartbeatsRetry {
 		listening, stop := context.WithCancel(ctx)
 		l := serverListener{d: d, addr: addr, stop: stop}
-		heartbeat.Listener{Addr: addr, Options: d.opts.serverOptions(), Report: func(r heartbeat.Report) { l.report(listening, d.relay.Review(addr, r)) }}.Run(listening)
+		heartbeat.Listener{Addr: addr, Options: d.opts.serverOptions(),
+			Report: func(r heartbeat.Report) { l.report(listening, d.relay.Review(addr, r)) },
+			// One late heartbeat would otherwise cost the server a TLS handshake for every proxy, and make the next one late.
+			MayDial: func() bool { return d.opts.fleet.drawsTurn() || d.hasWaitingClients(addr) },
+		}.Run(listening)
 		stop()
 	}
+}
+
+// hasWaitingClients reports whether a client has waited for the server at addr for longer than a healthy one takes.
+func (d *router) hasWaitingClients(addr string) (found bool) {
+	for _, l := range loopsOf(d.ports) {
+		if found || l.clients.Load() == 0 {
+			continue
+		}
+		l.call(func() {
+			for c := range l.conns.All() {
+				found = found || c.addr == addr && (c.waiting || c.sentAt != 0 && l.now()-c.sentAt >= heartbeat.Interval)
+			}
+		})
+	}
+	return found
 }
 
 // serverListener is the state of one subscription to a server's heartbeats.

@@ -18,6 +18,8 @@ type clients struct {
 	max   int // directive maxclients
 	pause pause
 
+	turns, proxyTurns turns
+
 	mu              sync.Mutex // guards what follows; never held while calling out
 	next            int64
 	byID            map[int64]*session
@@ -30,7 +32,8 @@ type clients struct {
 
 func newClients(limit int, users *acl.Users) *clients {
 	mayAct := func(c *session) bool { return c.loggedIn || users.Default().OpenToAll() }
-	return &clients{max: limit, byID: map[int64]*session{}, unauthenticated: frontend.UnauthQueue[*session]{IsAuthorized: mayAct}}
+	return &clients{max: limit, turns: make(turns, clientTurns), proxyTurns: make(turns, proxyTurns),
+		byID: map[int64]*session{}, unauthenticated: frontend.UnauthQueue[*session]{IsAuthorized: mayAct}}
 }
 
 // add registers c and assigns its ID, or returns frontend.ErrTooMany. at is the process uptime.

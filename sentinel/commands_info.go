@@ -233,7 +233,7 @@ func (s *Sentinel) infoSentinel(ctx context.Context, b *strings.Builder) {
 	}
 	var lines []line
 	tilt, tilts, since, paused := 0, 0, int64(-1), 0
-	err := s.do(ctx, func(lp *loop) {
+	err := s.doForClient(ctx, func(lp *loop) {
 		now := time.Now()
 		tilts = lp.m.Tilts()
 		if at, in := lp.m.Tilt(); in {

@@ -60,7 +60,7 @@ func sentinelProxy(ctx context.Context, c *session, args [][]byte) error {
 	}
 	var reply proxymsg.Reply
 	var refusal error
-	if err := c.withMaster(ctx, args[2], func(lp *loop, m *failover.Master) {
+	register := func(lp *loop, m *failover.Master) {
 		var order proxymsg.DrainOrder
 		order, refusal = lp.proxies.Register(m.Name, &proxyreg.Registration{Heartbeat: h, Session: c.id, Embedded: embedded})
 		if !h.Follows {
@@ -68,7 +68,8 @@ func sentinelProxy(ctx context.Context, c *session, args [][]byte) error {
 		} else if refusal == nil {
 			lp.follow(c, m, order.Active && h.Drain == order.ID)
 		}
-	}); err != nil {
+	}
+	if err := c.s.clients.proxyTurns.take(ctx, func() error { return c.s.withMaster(ctx, string(args[2]), register) }); err != nil {
 		return err
 	}
 	if refusal != nil || h.Follows {

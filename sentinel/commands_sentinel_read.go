@@ -17,11 +17,6 @@ import (
 
 var errNoSuchMaster = resp.NewError("ERR No such master with that name")
 
-// withMaster runs f on the event loop with the named master, or returns errNoSuchMaster.
-func (c *session) withMaster(ctx context.Context, name []byte, f func(lp *loop, m *failover.Master)) error {
-	return c.s.withMaster(ctx, string(name), f)
-}
-
 func (s *Sentinel) withMaster(ctx context.Context, name string, f func(lp *loop, m *failover.Master)) error {
 	exists := false
 	err := s.do(ctx, func(lp *loop) {
@@ -39,7 +34,7 @@ func (s *Sentinel) withMaster(ctx context.Context, name string, f func(lp *loop,
 // ROLE
 func cmdRole(ctx context.Context, c *session, _ [][]byte) error {
 	var names []string
-	if err := c.s.do(ctx, func(lp *loop) { names = lp.m.Names() }); err != nil {
+	if err := c.s.doForClient(ctx, func(lp *loop) { names = lp.m.Names() }); err != nil {
 		return err
 	}
 	c.w.Array(2)
@@ -59,7 +54,7 @@ func sentinelMyID(_ context.Context, c *session, _ [][]byte) error {
 // SENTINEL MASTERS
 func sentinelMasters(ctx context.Context, c *session, _ [][]byte) error {
 	var maps []fields
-	if err := c.s.do(ctx, func(lp *loop) {
+	if err := c.s.doForClient(ctx, func(lp *loop) {
 		for _, name := range lp.m.Names() {
 			maps = append(maps, lp.masterFields(name))
 		}
@@ -265,7 +260,7 @@ func sentinelInfoCache(ctx context.Context, c *session, args [][]byte) error {
 		nodes []cached
 	}
 	var groups []group
-	if err := c.s.do(ctx, func(lp *loop) {
+	if err := c.s.doForClient(ctx, func(lp *loop) {
 		for _, arg := range args[2:] {
 			m := lp.m.Agreed().Master(string(arg))
 			if m == nil || slices.ContainsFunc(groups, func(g group) bool { return g.name == m.Name }) {

@@ -274,6 +274,9 @@ func (c *session) dispatch(ctx context.Context, args [][]byte) error {
 	}
 	executed := err == nil
 	if executed {
+		if cmd.Full == "sentinel|raft" && !quorum.IsProof(args) {
+			c.s.listeners.Prefer(c.host)
+		}
 		c.recordCommand(cmd.Full)
 		c.tracking.Caching = c.tracking.Caching && strings.HasPrefix(cmd.Full, "client|")
 		err = cmd.Run(ctx, c, args)

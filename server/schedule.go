@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/vedette-ha/vedette/internal/fairshare"
 	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/internal/netpoll"
 	"github.com/vedette-ha/vedette/internal/ordered"
@@ -46,6 +47,7 @@ func (c *session) becomeControl() {
 		return
 	}
 	c.control = true
+	c.srv.listeners.Prefer(fairshare.HostOf(c.conn.RemoteAddr()))
 	c.srv.sched.control.Set(c, struct{}{})
 	c.srv.loop.Poller.Retain(c.conn, true)
 }

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/vedette-ha/vedette/internal/client"
 	"github.com/vedette-ha/vedette/proxy"
 )
 
@@ -132,6 +133,29 @@ func TestFleetOfProxiesTakesTurnsToProbe(t *testing.T) {
 				t.Fatalf("after %d s, %d proxies have a result, and %d of those are stale", elapsed, results, stale)
 			}
 			time.Sleep(4 * time.Second)
+		}
+	})
+}
+
+// A master that stalls briefly must not be greeted by a new connection from every idle proxy.
+func TestIdleFleetSharesABudgetOfSubscriptions(t *testing.T) {
+	const size = 100
+	withProxy(t, 1, true, func(c *cluster, _ *proxyNode) {
+		var dials atomic.Int64
+		defer startFleet(c, size, new(atomic.Int64), func(o *proxy.Options) {
+			o.SecureServer = func(dial client.DialFunc) client.DialFunc {
+				return func(ctx context.Context, network, addr string) (net.Conn, error) {
+					dials.Add(1)
+					return dial(ctx, network, addr)
+				}
+			}
+		})()
+		time.Sleep(6 * time.Second) // past the first probes
+		before := dials.Load()
+		c.net.Isolate(c.sentinelsMasterIP())
+		time.Sleep(400 * time.Millisecond)
+		if n := dials.Load() - before; n == 0 || n > size/2 {
+			t.Errorf("%d proxies have made %d connection attempts", size, n)
 		}
 	})
 }

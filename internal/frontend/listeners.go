@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/netip"
 	"os"
 	"slices"
 	"strings"
@@ -261,6 +262,10 @@ func (l *Listeners) handleMixed(ctx context.Context, nc net.Conn) {
 func (l *Listeners) Secure(ctx context.Context, nc net.Conn) (net.Conn, error) {
 	return l.handshakes.Handshake(nc, func(nc net.Conn) (net.Conn, error) { return l.TLSHandshake(ctx, nc) })
 }
+
+// Prefer keeps the TLS handshakes of a host that runs a sentinel or a replica from waiting behind those of clients.
+// It is safe for concurrent use.
+func (l *Listeners) Prefer(host netip.Addr) { l.handshakes.Prefer(host) }
 
 // Refused returns the number of failed TLS handshakes.
 func (l *Listeners) Refused() int64 { return l.handshakes.Refused() }

@@ -71,6 +71,8 @@ type Listener struct {
 	Report func(Report)
 	// Order, if set, returns the line to send with the next acknowledgement, or "". Any goroutine may call it.
 	Order func() string
+	// MayDial, if set, can postpone a connection attempt. It is then asked again after Interval.
+	MayDial func() bool
 }
 
 // Run listens until ctx is done. It keeps a silent connection open until another delivers a heartbeat.
@@ -85,8 +87,7 @@ func (l Listener) Run(ctx context.Context) {
 			return
 		case <-s.timer.C:
 			s.inTurn(ctx, func() {
-				if !time.Now().Before(s.due) { // a heartbeat may have come first
-					c := s.timeout(ctx)
+				if c := s.timeout(ctx); c != nil {
 					wg.Go(func() { s.receive(ctx, c) })
 				}
 			})
@@ -141,12 +142,19 @@ func (s *subscription) attemptIn(d time.Duration) {
 	s.timer.Reset(d)
 }
 
-// timeout reports silence, if it is new, and registers another attempt.
+// timeout reports silence, if it is new, and registers another attempt. It returns nil if none is due.
 func (s *subscription) timeout(ctx context.Context) *conn {
 	c := &conn{started: time.Now()}
+	if c.started.Before(s.due) { // a heartbeat has overtaken the timer
+		return nil
+	}
 	if s.current != nil && !s.silent {
 		s.silent = true
 		s.Report(Report{State: Silent, At: c.started})
+	}
+	if s.MayDial != nil && !s.MayDial() {
+		s.attemptIn(Interval)
+		return nil
 	}
 	c.ctx, c.cancel = context.WithCancel(ctx)
 	s.conns[c] = true

@@ -32,3 +32,21 @@ func TestStuckFirstAttemptIsRepeatedEarly(t *testing.T) {
 		}
 	})
 }
+
+func TestPostponedAttemptStartsOnceItMay(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		began, dialed := time.Now(), time.Duration(0)
+		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
+		defer cancel()
+		dial := func(context.Context, string, string) (net.Conn, error) {
+			dialed = time.Since(began)
+			cancel()
+			return nil, net.ErrClosed
+		}
+		Listener{Addr: "master:6379", Options: client.Options{Dial: dial}, Report: func(Report) {},
+			MayDial: func() bool { return time.Since(began) > 4*Interval }}.Run(ctx)
+		if dialed != 5*Interval {
+			t.Errorf("dialed after %v", dialed)
+		}
+	})
+}

@@ -5,7 +5,9 @@ import (
 	"errors"
 	"io"
 	"net"
+	"net/netip"
 	"runtime"
+	"sync"
 	"syscall"
 	"time"
 
@@ -15,12 +17,38 @@ import (
 // HandshakeLimiter limits how many TLS handshakes use the CPU concurrently, so that a connection storm
 // leaves a CPU for the event loop. A handshake that is waiting for its client does not count.
 type HandshakeLimiter struct {
-	sem chan struct{}
+	sem, preferredSem chan struct{}
+
+	mu        sync.Mutex // guards preferred
+	preferred map[netip.Addr]bool
 }
+
+// maxPreferredHosts is far more than a deployment has. It only bounds the addresses of former members.
+const maxPreferredHosts = 1024
 
 // NewHandshakeLimiter returns a limiter that allows GOMAXPROCS-1 handshakes, and at least one.
 func NewHandshakeLimiter() *HandshakeLimiter {
-	return &HandshakeLimiter{sem: make(chan struct{}, max(runtime.GOMAXPROCS(0)-1, 1))}
+	limit := max(runtime.GOMAXPROCS(0)-1, 1)
+	return &HandshakeLimiter{sem: make(chan struct{}, limit), preferredSem: make(chan struct{}, limit), preferred: map[netip.Addr]bool{}}
+}
+
+// Prefer moves the handshakes of a host to a second queue, which has a limit of the same size.
+func (g *HandshakeLimiter) Prefer(host netip.Addr) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if len(g.preferred) >= maxPreferredHosts {
+		clear(g.preferred)
+	}
+	g.preferred[host] = true
+}
+
+func (g *HandshakeLimiter) semaphoreFor(nc net.Conn) chan struct{} {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if from, isTCP := nc.RemoteAddr().(*net.TCPAddr); isTCP && g.preferred[from.AddrPort().Addr().Unmap()] {
+		return g.preferredSem
+	}
+	return g.sem
 }
 
 // ErrClosedBeforeHandshake means that the client disconnected without sending data, as a TCP health
@@ -35,7 +63,7 @@ var errAbandoned = errors.New("the client disconnected while it waited for the h
 // Handshake wraps nc in a [TLSTransport] and passes it to handshake, which must return the established
 // TLS connection. On Linux, a [Poller] can serve the result without extra goroutines.
 func (g *HandshakeLimiter) Handshake(nc net.Conn, handshake func(net.Conn) (net.Conn, error)) (net.Conn, error) {
-	w := &TLSTransport{Conn: rawsock.Wrap(nc), sem: g.sem, acceptedAt: time.Now()}
+	w := &TLSTransport{Conn: rawsock.Wrap(nc), sem: g.semaphoreFor(nc), acceptedAt: time.Now()}
 	w.sem <- struct{}{}
 	secured, err := handshake(w)
 	<-w.sem

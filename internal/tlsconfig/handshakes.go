@@ -7,6 +7,7 @@ import (
 	"errors"
 	"io"
 	"net"
+	"net/netip"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -56,6 +57,9 @@ func (g *HandshakeTracker) Handshake(nc net.Conn, handshake func(net.Conn) (net.
 	}
 	return tlsConn, err
 }
+
+// Prefer calls [netpoll.HandshakeLimiter.Prefer].
+func (g *HandshakeTracker) Prefer(host netip.Addr) { g.limiter.Prefer(host) }
 
 // SniffTLS calls [SniffTLS], counting the wait toward the handshake limit.
 func (g *HandshakeTracker) SniffTLS(nc net.Conn) bool {
