@@ -52,7 +52,11 @@ func (d *router) hasWaitingClients(addr string) (found bool) {
 		}
 		l.call(func() {
 			for c := range l.conns.All() {
-				found = found || c.addr == addr && (c.waiting || c.sentAt != 0 && l.now()-c.sentAt >= heartbeat.Interval)
+				isLate := c.sentAt != 0 && l.now()-c.sentAt >= heartbeat.Interval
+				if c.addr == addr && (c.waiting || isLate) {
+					found = true
+					return
+				}
 			}
 		})
 	}

@@ -35,7 +35,7 @@ func publications() map[string]publication {
 		"serving":   {".et-100B-c(1|50)-P(1|16)", "", publishedPairs},
 		"backup":    {"(create|verify|to-dir|to-empty|to-set)-500MB|" + streamCost + "|" + recoveryPoint, "", publishedPairs},
 
-		"overredis": all, "cloud": all, "idle": all, "memory": all, "cache": all, "standby": all, "sentinels": all,
+		"overredis": all, "cloud": all, "idle": all, "fleet": all, "memory": all, "cache": all, "standby": all, "sentinels": all,
 	}
 }
 

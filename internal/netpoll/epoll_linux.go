@@ -201,8 +201,8 @@ func (e *epoll) rawWait(ms int) (int, error) {
 }
 
 // HoldProcessor sets whether a busy event loop keeps its Go processor (P) while it waits, for up to a
-// millisecond. Otherwise each wait makes the runtime's monitor thread poll every 20 µs, which can cost half as
-// much CPU time as the loop itself. Other goroutines then have one processor fewer.
+// millisecond. Otherwise each wait goes through the scheduler, and wakes the runtime's monitor thread. Other
+// goroutines then have one processor fewer.
 func (p *Poller) HoldProcessor(on bool) {
 	if e, ok := p.w.(*epoll); ok {
 		e.holdsProcessor = on

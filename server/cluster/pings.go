@@ -7,9 +7,6 @@ import "time"
 //   - Idle: a node pings its own shard frequently, and the other nodes round-robin.
 //   - Active: a node pings every node frequently. It switches to this rate on a configuration change or
 //     an overdue PONG. Gossip about the overdue node makes the others switch too.
-//
-// Under supervision, the sentinels detect failures, so an overdue PONG changes nothing. Otherwise a loaded host
-// would keep the whole cluster at the active rate.
 
 const (
 	// smallCluster is the largest cluster in which the bus can afford frequent PINGs between all nodes
@@ -20,6 +17,9 @@ const (
 	activeIntervals = 10
 	// overdueSlack is added to twice the round-trip time before a PONG counts as overdue.
 	overdueSlack = 50 * time.Millisecond
+	// supervisedOverdueSlack replaces it while sentinels run the failovers, which then do not wait for the bus. It
+	// keeps a loaded host from holding the whole cluster at the active rate.
+	supervisedOverdueSlack = 250 * time.Millisecond
 )
 
 // pings tracks whether this node pings all nodes frequently (the active rate) or only those of its own
@@ -57,8 +57,12 @@ func (s *State) useActiveRate() {
 
 // overdue reports whether n is late with a PONG, and not yet known to have failed.
 func (s *State) overdue(n *Node) bool {
-	return s.hasTwoRates() && s.authority.supervisor == "" && n.Flags&(Myself|Handshake|Failed) == 0 && !n.PingSent.IsZero() &&
-		s.since(n.PingSent) > 2*n.roundTrip+overdueSlack
+	slack := overdueSlack
+	if s.authority.supervisor != "" {
+		slack = supervisedOverdueSlack
+	}
+	return s.hasTwoRates() && n.Flags&(Myself|Handshake|Failed) == 0 && !n.PingSent.IsZero() &&
+		s.since(n.PingSent) > 2*n.roundTrip+slack
 }
 
 // tickRate switches to frequent PINGs if a PONG is overdue or our replication offset changes to or from

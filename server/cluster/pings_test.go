@@ -71,3 +71,21 @@ func TestIdleRateDelaysNoFailover(t *testing.T) {
 		}
 	}
 }
+
+func TestSupervisedClusterToleratesALatePong(t *testing.T) {
+	w := idleSimulation(t, 1, 6, 0)
+	m := w.nodes[0]
+	peer := m.Node(w.nodes[1].self.ID)
+	for _, tc := range []struct {
+		supervisor string
+		late       time.Duration
+		overdue    bool
+	}{{"", 100 * time.Millisecond, true}, {testSupervisor, 100 * time.Millisecond, false}, {testSupervisor, 300 * time.Millisecond, true}} {
+		m.authority.supervisor = tc.supervisor
+		peer.PingSent = m.State.now.Add(-tc.late)
+		peer.roundTrip = 0
+		if got := m.overdue(peer); got != tc.overdue {
+			t.Errorf("%+v: got %v", tc, got)
+		}
+	}
+}

@@ -67,3 +67,25 @@ func TestLimitFollowsTheCgroup(t *testing.T) {
 		}
 	}
 }
+
+// An idle server keeps little garbage, until commands or allocations show that it has work again.
+func TestIdleServerCollectsEarly(t *testing.T) {
+	const mb, monitoring = 1 << 20, 30 // commands per second
+	g, commands, allocated := NewCollector(true, nil), uint64(0), int64(0)
+	for _, step := range []struct {
+		seconds   int
+		commands  uint64
+		allocated int64
+		percent   int
+	}{{idleSeconds - 1, monitoring, mb / 8, 400}, {1, monitoring, mb / 8, idlePercent}, {1, 1000, 0, 400},
+		{idleSeconds + 1, 0, 0, idlePercent}, {idleSeconds + 1, monitoring, 20 * mb, 400}} {
+		for range step.seconds {
+			commands, allocated = commands+step.commands, allocated+step.allocated
+			g.idle.noteAllocated(allocated)
+			g.TidyWhenQuiet(commands)
+		}
+		if percent, _ := g.decide(0, 4*mb, maxHeadroom); percent != step.percent {
+			t.Errorf("after %+v: %d percent", step, percent)
+		}
+	}
+}

@@ -13,6 +13,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 // socketPair returns a socket and the other end of its loopback connection.
@@ -60,5 +62,32 @@ func TestSocketErrors(t *testing.T) {
 		if n, err := s.Read(make([]byte, 1)); n != 0 || !errors.Is(err, want) || want != io.EOF && !strings.HasPrefix(err.Error(), "read tcp ") {
 			t.Errorf("Read = %d, %v, want %v", n, err, want)
 		}
+	}
+}
+
+func TestDeferredReads(t *testing.T) {
+	s, peer := socketPair(t)
+	DeferReads(s)
+	buf := make([]byte, 8)
+	expired := func() { _ = s.SetReadDeadline(time.Unix(1, 0)) }
+	_, _ = peer.Write([]byte("a"))
+	expired()
+	for n := 0; n == 0; { // until the byte has arrived
+		n, _ = s.Read(buf)
+	}
+	if n, err := s.Read(buf); n != 0 || !errors.Is(err, os.ErrDeadlineExceeded) {
+		t.Errorf("without input: %d bytes, %v", n, err)
+	}
+
+	_, _ = peer.Write([]byte("b"))
+	_ = s.raw.Control(func(fd uintptr) {
+		if n, _ := unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}, 10); n > 0 {
+			t.Error("one byte would wake the reader")
+		}
+	})
+	_ = s.SetReadDeadline(time.Time{})
+	peer.Close()
+	if rest, err := io.ReadAll(s); string(rest) != "b" || err != nil {
+		t.Errorf("after the close: %q, %v", rest, err)
 	}
 }

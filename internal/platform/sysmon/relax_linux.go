@@ -84,7 +84,8 @@ func restoreWorkers(nanoseconds int) bool {
 			occupied <- struct{}{}
 			<-done
 		}()
-		if <-occupied; len(threads) == 1 && count >= minThreads {
+		<-occupied
+		if len(threads) == 1 && count >= minThreads {
 			return true
 		}
 	}
