@@ -21,9 +21,15 @@ func (c *controlCommands) append(s *Stream, frame string) bool {
 
 // RequestAcks sends REPLCONF GETACK to all replicas. Call it at most once per event-loop iteration,
 // regardless of how many clients issued WAIT. While the offset is frozen, the request is deferred.
-func (n *Node) RequestAcks() {
+func (n *Node) RequestAcks() { n.requestAcks(getAckFrame) }
+
+// RequestProbeAcks is like RequestAcks for a reply that waits for the disks anyway. Replicas take the usual argument
+// as a sign of reads, and then move their fsyncs off the event loop.
+func (n *Node) RequestProbeAcks() { n.requestAcks(probeFrame) }
+
+func (n *Node) requestAcks(frame string) {
 	wanted := n.IsMaster() && len(n.replicas) > 0
-	n.control.acksDeferred = wanted && !n.control.append(n.stream, getAckFrame)
+	n.control.acksDeferred = wanted && !n.control.append(n.stream, frame)
 }
 
 // Hush suppresses PINGs until the given time so that the replication offset stays fixed. In a Redis

@@ -407,6 +407,7 @@ func (c *Cursor) Close() {
 const (
 	pingFrame   = "*1\r\n$4\r\nPING\r\n"
 	getAckFrame = "*3\r\n$8\r\nREPLCONF\r\n$6\r\nGETACK\r\n$1\r\n*\r\n"
+	probeFrame  = "*3\r\n$8\r\nREPLCONF\r\n$6\r\nGETACK\r\n$5\r\nPROBE\r\n"
 	leaseFrame  = "*3\r\n$8\r\nREPLCONF\r\n$6\r\nGETACK\r\n$5\r\nLEASE\r\n"
 )
 

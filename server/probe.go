@@ -30,7 +30,8 @@ func (s *Server) runProbe(c *session) string {
 	}
 	if t := &s.requests; s.loop.TurnMono-t.probedAt >= minProbeInterval {
 		t.probedAt = s.loop.TurnMono
-		s.replicator.RequestAcks()
+		s.repl.RequestProbeAcks()
+		s.wakeReplicas()
 		t.follow(timedRequest{Sample: traffic.Sample{Kind: info.Write}, c: c, replyEnd: c.outputPosition() + 1, at: s.cmdMono, probe: true})
 	}
 	c.Wrote()

@@ -1,6 +1,7 @@
 package server_test
 
 import (
+	"strconv"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -93,6 +94,10 @@ func TestProbeIsReplicatedButIsNoWrite(t *testing.T) {
 		m.Want("PING __vedette__:probe", "ok")
 		if r.WaitInSync(m); state() != before || r.Info("master_repl_offset") == offset {
 			t.Errorf("from %s to %s, at the offset %s", before, state(), offset)
+		}
+		from, _ := strconv.Atoi(offset)
+		if grown := len("*3\r\n$8\r\nREPLCONF\r\n$6\r\nGETACK\r\n$5\r\nPROBE\r\n"); r.Info("master_repl_offset") != strconv.Itoa(from+grown) {
+			t.Error("a replica cannot tell the probe from a read")
 		}
 		r.Want("PING __vedette__:probe", "refused: the server is a replica")
 

@@ -43,13 +43,12 @@ type File struct {
 	// checked is dir, for the goroutine that checks the files. It stays set after dir has been stopped.
 	checked *atomic.Pointer[aof.Folder]
 
-	active          *appender // feeds the manifest's last file; nil if the files do not hold the dataset
-	rewrite         *Rewrite  // rewrite in progress, or nil
-	result          chan result
-	syncTimer       *loop.Timer   // triggers the next fsync
-	fastSyncsNeeded int           // fast fsyncs left before fsync runs inline; see recordSyncLatency
-	readsUntil      time.Duration // until when reads are expected; see NoteRead
-	groupTimer      *loop.Timer   // bounds the group commit delay; see pace.Flushes
+	active     *appender // feeds the manifest's last file; nil if the files do not hold the dataset
+	rewrite    *Rewrite  // rewrite in progress, or nil
+	result     chan result
+	syncTimer  *loop.Timer // triggers the next fsync
+	inline     inlineSync
+	groupTimer *loop.Timer // bounds the group commit delay; see pace.Flushes
 
 	synced    replication.Offset // replication offset that is durable
 	suspended bool               // the dataset is being replaced; see Suspend
@@ -128,7 +127,7 @@ const (
 // New returns a File with the AOF disabled.
 func New(host Host, cfg *config.Config, log *zerolog.Logger, l *loop.Loop, repl *replication.Node) *File {
 	a := &File{Disk: aof.Disk{}, Ops: new(diskwait.Tracker), host: host, cfg: cfg, log: log, loop: l, repl: repl, checked: new(atomic.Pointer[aof.Folder]),
-		latency: &diskLatency{blocked: func(time.Duration) {}, starting: func() {}}, result: make(chan result, 8), fastSyncsNeeded: FirstDoubts, rewrites: history{took: -1, space: new(spaceUse)}}
+		latency: &diskLatency{blocked: func(time.Duration) {}, starting: func() {}}, result: make(chan result, 8), inline: inlineSync{fastSyncsNeeded: FirstDoubts}, rewrites: history{took: -1, space: new(spaceUse)}}
 	repl.Stream().OnFraming(a.Skip)
 	repl.Stream().OnSeek(func(to replication.Offset, db int) {
 		for _, t := range a.appenders() {

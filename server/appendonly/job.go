@@ -82,8 +82,9 @@ func (a *File) inlineWriter(log *aof.Log) func([]byte) error {
 }
 
 const (
-	// fastSyncThreshold is the longest fsync that still allows the next one to run on the event loop.
-	fastSyncThreshold = 10 * time.Millisecond
+	// Fsync leaves the event loop after two in a row above fastSyncThreshold, or one above outlierThreshold. On a
+	// busy host, a single one often includes a wait for a CPU.
+	fastSyncThreshold, outlierThreshold = 10 * time.Millisecond, 40 * time.Millisecond
 	// FirstDoubts is the number of fast fsyncs required after startup before fsync runs on the event
 	// loop.
 	FirstDoubts = 8
@@ -93,23 +94,31 @@ const (
 	readMemory = 10 * time.Second
 )
 
+// inlineSync is the evidence for [File.syncsInline].
+type inlineSync struct {
+	fastSyncsNeeded int           // fast fsyncs left before fsync runs inline; see recordLatency
+	previous        time.Duration // how long the last fsync took
+	readsUntil      time.Duration // until when reads are expected; see NoteRead
+}
+
 // NoteRead records a request that need not wait for an fsync, unless that blocks the event loop.
-func (a *File) NoteRead() { a.readsUntil = a.loop.TurnMono + readMemory }
+func (a *File) NoteRead() { a.inline.readsUntil = a.loop.TurnMono + readMemory }
 
 // syncsInline decides where fsync runs with appendfsync always. Handing off to a goroutine and back costs
 // more than an fsync on a fast disk, and gains nothing if all clients wait for the fsync anyway.
 func (a *File) syncsInline() bool {
-	return a.fastSyncsNeeded == 0 && (a.Group.Latency() <= maxReadDelay || a.loop.TurnMono >= a.readsUntil)
+	return a.inline.fastSyncsNeeded == 0 && (a.Group.Latency() <= maxReadDelay || a.loop.TurnMono >= a.inline.readsUntil)
 }
 
-// recordSyncLatency keeps fsync off the event loop while the disk is slow. After a slow fsync, goroutines take
+// recordLatency keeps fsync off the event loop while the disk is slow. After a slow fsync, goroutines take
 // over until there have been four fast ones per millisecond that it took. A hanging disk therefore stalls the
 // event loop only once.
-func (a *File) recordSyncLatency(took time.Duration) {
-	a.fastSyncsNeeded = max(a.fastSyncsNeeded-1, 0)
-	if took > fastSyncThreshold {
-		a.fastSyncsNeeded = max(a.fastSyncsNeeded, int(4*took/time.Millisecond))
+func (s *inlineSync) recordLatency(took time.Duration) {
+	s.fastSyncsNeeded = max(s.fastSyncsNeeded-1, 0)
+	if took > outlierThreshold || min(took, s.previous) > fastSyncThreshold {
+		s.fastSyncsNeeded = max(s.fastSyncsNeeded, int(4*took/time.Millisecond))
 	}
+	s.previous = took
 }
 
 func (j *job) run(log *aof.Log, write func(*rope.Buffer) error) (r result) {
@@ -155,7 +164,7 @@ func (a *File) finishJob(r result) {
 	if j.exclusive {
 		t.writing, t.inFlight = false, 0
 		if j.sync && t == a.active && a.syncAlways() {
-			a.recordSyncLatency(r.took)
+			a.inline.recordLatency(r.took)
 			a.Group.Took(r.took)
 			t.since = a.loop.Mono() // the group commit delay starts when this fsync's clients can write again
 			a.host.Took("aof-fsync-always", r.took)
