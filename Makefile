@@ -155,7 +155,7 @@ contents: ## list the Go modules in the binary
 	@$(GO) list -deps -f '{{with .Module}}{{.Path}} {{.Version}}{{end}}' . | sort -u
 
 PAIRS ?= 15
-WHAT  ?= faults reference serving memory snapshot fullsync failover
+WHAT  ?= faults reference serving memory failover
 bench: build ## benchmark against redis-server and Redis Sentinel, interleaved: PAIRS=15 WHAT='reference ...'
 	$(GO) run ./integration/bench -pairs $(PAIRS) $(BENCHFLAGS) $(WHAT)
 

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bufio"
 	"math"
 	"os"
 	"path/filepath"
@@ -55,22 +54,6 @@ Summary:
 	}
 	if _, err := parseBenchmark("Could not connect"); err == nil {
 		t.Error("no error for output without results")
-	}
-}
-
-func TestReadSnapshotFindsTheEndOfBothFramings(t *testing.T) {
-	mark := strings.Repeat("0123456789", 4)
-	for name, tc := range map[string]struct {
-		in   string
-		want int64
-	}{
-		"length": {"+FULLRESYNC x 0\r\n$5\r\nREDISrest", 5},
-		"mark":   {"+FULLRESYNC x 0\r\n\n\n$EOF:" + mark + "\r\nREDIS00123" + mark + "rest", 10 + 40},
-	} {
-		n, err := readSnapshot(bufio.NewReader(strings.NewReader(tc.in)))
-		if n != tc.want || err != nil {
-			t.Errorf("%s: %d, %v, want %d", name, n, err, tc.want)
-		}
 	}
 }
 

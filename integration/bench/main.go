@@ -4,8 +4,10 @@
 //
 //	go run ./integration/bench [flags] [SUITE ...]
 //
-// The suites are faults, overredis, recovery, soak, reference, sweep, cloud, idle, serving, cores, types, scripts, memory, typememory, stalls, large, snapshot, fullsync, import, aof,
-// backup, failover, noloss, standby, reads, proxy, cache, cluster, shards, idlecluster, proxyshards, moves, sentinels, tls, modules, search and vectors.
+// The published suites are faults, overredis, recovery, soak, reference, cloud, idle,
+// serving, memory, cache, standby, sentinels and backup. The suites for tuning are
+// sweep, scripts, failover, proxy and proxyshards.
+//
 // By default all of them run. Each result is appended to a per-suite file in the -out directory, so the
 // next invocation resumes where the last one stopped; -fresh starts over. `bench report` prints tables
 // of the stored results, and -write inserts those that may be published (see publish.go) between the
@@ -81,8 +83,11 @@ type benchCase struct {
 
 // suites returns all suites in run order.
 func suites() []suite {
-	return []suite{faultsSuite(), overRedisSuite(), recoverySuite(), referenceSuite(), sweepSuite(), cloudSuite(), idleSuite(), servingSuite(), coresSuite(), typesSuite(), scriptsSuite(), memorySuite(), typeMemorySuite(), stallsSuite(), largeSuite(), snapshotSuite(), fullSyncSuite(), importSuite(), aofSuite(),
-		backupSuite(), failoverSuite(), noLossSuite(), standbySuite(), readsSuite(), proxySuite(), cacheSuite(), clusterSuite(), shardsSuite(), idleClusterSuite(), proxyShardsSuite(), migrationSuite(), sentinelsSuite(), tlsSuite(), modulesSuite(), searchSuite(), vectorsSuite(), soakSuite()}
+	return []suite{
+		faultsSuite(), overRedisSuite(), recoverySuite(), referenceSuite(), cloudSuite(), idleSuite(),
+		proxyShardsSuite(), servingSuite(), memorySuite(), cacheSuite(), standbySuite(),
+		sentinelsSuite(), backupSuite(), sweepSuite(), scriptsSuite(), failoverSuite(), proxySuite(), soakSuite(),
+	}
 }
 
 func main() {

@@ -2,10 +2,12 @@ package main
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"time"
 )
 
-// smallKeys returns the dataset of the memory and snapshot suites: 16-byte keys with 32-byte values.
+// smallKeys returns the dataset of the memory suite: 16-byte keys with 32-byte values.
 func smallKeys(quick bool) dataset {
 	if quick {
 		return dataset{200_000, 32}
@@ -99,6 +101,10 @@ func measureMemory(ctx context.Context, b *bench, side string) (metrics, error) 
 		return nil, unexpectedSize(n, err)
 	}
 	return f, nil
+}
+
+func unexpectedSize(n int64, err error) error {
+	return errors.Join(err, fmt.Errorf("the server holds %d keys", n))
 }
 
 func reportMemory(t *table, j *journal, _ []benchCase) {

@@ -118,26 +118,3 @@ func (p *process) rss() (float64, error) {
 	}
 	return float64(resident * os.Getpagesize()), nil
 }
-
-// infoField returns a numeric INFO field.
-func infoField(ctx context.Context, c *redis.Client, section, field string) (float64, error) {
-	v, err := infoText(ctx, c, section, field)
-	if err != nil {
-		return 0, err
-	}
-	return strconv.ParseFloat(v, 64)
-}
-
-// infoText returns an INFO field as a string.
-func infoText(ctx context.Context, c *redis.Client, section, field string) (string, error) {
-	text, err := c.Info(ctx, section).Result()
-	if err != nil {
-		return "", err
-	}
-	for line := range strings.Lines(text) {
-		if v, ok := strings.CutPrefix(line, field+":"); ok {
-			return strings.TrimSpace(v), nil
-		}
-	}
-	return "", fmt.Errorf("INFO %s has no %s", section, field)
-}

@@ -25,71 +25,6 @@ type typeLoad struct {
 	prepare func(ctx context.Context, addr string, n int) error
 }
 
-// The sizes of collections.
-const (
-	largeZSet  = 1_000_000
-	largeSet   = 100_000 // members in each SINTER operand
-	smallCount = 50      // elements returned by HGETALL and SMEMBERS
-)
-
-// typeLoads returns the workloads of the types suite.
-func typeLoads() []typeLoad {
-	var ls []typeLoad
-	for _, l := range []typeLoad{
-		{name: "lpush", title: "LPUSH", command: "LPUSH key value:__rand_int__"},
-		{name: "rpop", title: "RPOP", command: "RPOP key", prepare: fillPerRequest("RPUSH key value:%012d")},
-		{name: "sadd", title: "SADD", command: "SADD key member:__rand_int__"},
-		{name: "spop", title: "SPOP", command: "SPOP key", prepare: fillPerRequest("SADD key member:%012d")},
-		{name: "hset", title: "HSET", command: "HSET key field:__rand_int__ value"},
-		{name: "zadd", title: "ZADD", command: "ZADD key __rand_int__ member:__rand_int__"},
-		{name: "xadd", title: "XADD", command: "XADD key * sensor 1234 temperature 19.8"},
-	} {
-		for _, pipeline := range []int{1, 16} {
-			c := l
-			c.name, c.title = fmt.Sprintf("%s-P%d", l.name, pipeline), fmt.Sprintf("%s, pipeline %d", l.title, pipeline)
-			c.pipeline, c.requests, c.conns, c.randRange = pipeline, 200_000, 50, 100_000
-			if pipeline > 1 {
-				c.requests = 1_000_000
-			}
-			ls = append(ls, c)
-		}
-		l = ls[len(ls)-1]
-		l.name, l.title, l.counted = l.name+"-counted", l.title+", counting client", true
-		ls = append(ls, l)
-	}
-	for _, l := range []typeLoad{
-		{name: "lrange-100", title: "LRANGE of 100", command: "LRANGE key 0 99", requests: 100_000, prepare: fillN("RPUSH key value:%012d", 600)},
-		{name: "lrange-600", title: "LRANGE of 600", command: "LRANGE key 0 599", requests: 20_000, prepare: fillN("RPUSH key value:%012d", 600)},
-		{name: "zrange-100", title: "ZRANGE of 100", command: "ZRANGE key 0 99", requests: 100_000, prepare: fillN("ZADD key %d member:%012d", 10_000)},
-		{name: "hgetall-50", title: "HGETALL of 50 fields", command: "HGETALL key", requests: 100_000, prepare: fillN("HSET key field:%d value:%d", smallCount)},
-		{name: "smembers-50", title: "SMEMBERS of 50", command: "SMEMBERS key", requests: 100_000, prepare: fillN("SADD key member:%d", smallCount)},
-		{name: "zadd-large", title: "ZADD, a million members", command: "ZADD key __rand_int__ member:__rand_int__", requests: 500_000,
-			pipeline: 16, prepare: fillN("ZADD key %d member:%012d", largeZSet)},
-		{name: "zrank-large", title: "ZRANK, a million members", command: "ZRANK key member:__rand_int__", requests: 500_000,
-			pipeline: 16, prepare: fillN("ZADD key %d member:%012d", largeZSet)},
-		{name: "sinter-large", title: "SINTER of two sets of 100 000", command: "SINTER key other", requests: 100, conns: 1, prepare: fillTwoSets},
-	} {
-		if l.conns == 0 {
-			l.conns = 50
-		}
-		l.pipeline, l.randRange = max(l.pipeline, 1), largeZSet
-		ls = append(ls, l)
-		if large := !strings.Contains(l.command, "_") && l.conns > 1; large {
-			counted, many := l, l
-			counted.name, counted.title, counted.counted = l.name+"-counted", l.title+", counting client", true
-			many.name, many.title, many.pipeline = l.name+"-P16", l.title+", pipeline 16", 16
-			ls = append(ls, counted, many)
-		}
-	}
-	return ls
-}
-
-// fillPerRequest returns a prepare function that sends command once per upcoming request, expanded by
-// withNumber.
-func fillPerRequest(command string) func(context.Context, string, int) error {
-	return func(ctx context.Context, addr string, n int) error { return fillKey(ctx, addr, command, n) }
-}
-
 // fillN returns a prepare function that sends command n times.
 func fillN(command string, n int) func(context.Context, string, int) error {
 	return func(ctx context.Context, addr string, _ int) error { return fillKey(ctx, addr, command, n) }
@@ -110,29 +45,6 @@ func withNumber(command string) request {
 			}
 		}
 		return appendCommand(out, expanded...)
-	}
-}
-
-// fillTwoSets makes two sets that have half of their members in common.
-func fillTwoSets(ctx context.Context, addr string, _ int) error {
-	if err := fillKey(ctx, addr, "SADD key member:%d", largeSet); err != nil {
-		return err
-	}
-	return pipelined(ctx, addr, largeSet, func(int) request {
-		return func(out []byte, i int) []byte {
-			return appendCommand(out, "SADD", "other", "member:"+strconv.Itoa(i+largeSet/2))
-		}
-	})
-}
-
-func typesSuite() suite {
-	return suite{
-		name: "types", title: "Data types", cases: casesOf(typeLoads),
-		run: func(ctx context.Context, b *bench) error { return runLoads(ctx, b, typeLoads()) },
-		report: func(t *table, j *journal, cases []benchCase) {
-			reportLoads(t, j, cases)
-			t.note("Fifty connections (one for SINTER).")
-		},
 	}
 }
 
