@@ -5,8 +5,8 @@
 //	go run ./integration/bench [flags] [SUITE ...]
 //
 // The published suites are faults, overredis, recovery, soak, reference, cloud, idle,
-// serving, memory, cache, standby, sentinels and backup. The suites for tuning are
-// sweep, scripts, failover, proxy and proxyshards.
+// proxyshards, serving, memory, cache, standby, sentinels and backup. The suites for tuning are
+// sweep, scripts, failover and proxy.
 //
 // By default all of them run. Each result is appended to a per-suite file in the -out directory, so the
 // next invocation resumes where the last one stopped; -fresh starts over. `bench report` prints tables

@@ -106,6 +106,11 @@ func (p *process) cpu() (time.Duration, error) {
 	return ticks * (time.Second / 100), nil
 }
 
+func (p *process) cpuSeconds() (float64, error) {
+	used, err := p.cpu()
+	return used.Seconds(), err
+}
+
 // rss returns the resident set size of p in bytes.
 func (p *process) rss() (float64, error) {
 	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/statm", p.PID()))
@@ -117,4 +122,16 @@ func (p *process) rss() (float64, error) {
 		return 0, err
 	}
 	return float64(resident * os.Getpagesize()), nil
+}
+
+// pss returns the proportional set size of p in bytes, which divides shared pages among their users.
+func (p *process) pss() (float64, error) {
+	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/smaps_rollup", p.PID()))
+	if err != nil {
+		return 0, err
+	}
+	var kb float64
+	_, rest, _ := strings.Cut(string(b), "\nPss:")
+	_, err = fmt.Sscan(rest, &kb)
+	return kb * 1024, err
 }
