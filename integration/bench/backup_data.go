@@ -16,7 +16,7 @@ const mixedValueBytes = 500
 func loadMixed(ctx context.Context, addr string, keys int) error {
 	words := strings.Fields("order customer pending shipped delivered invoice payment express standard warehouse returned " +
 		"address street london berlin madrid premium account discount voucher basket product quantity review mobile desktop")
-	return pipelined(ctx, addr, keys, func(first int) request {
+	return pipelined(ctx, addr, "", keys, func(first int) request {
 		rng := rand.New(rand.NewPCG(uint64(first), 1))
 		word := func() string { return words[rng.IntN(len(words))] }
 		text := func() string { // about 41 bytes

@@ -4,7 +4,7 @@
 //
 //	go run ./integration/bench [flags] [SUITE ...]
 //
-// The published suites are faults, overredis, recovery, soak, reference, cloud, idle,
+// The published suites are faults, overredis, recovery, soak, reference, cloud, idle, applications,
 // proxyshards, serving, memory, cache, standby, sentinels and backup. The suites for tuning are
 // sweep, scripts, failover and proxy.
 //
@@ -85,7 +85,7 @@ type benchCase struct {
 func suites() []suite {
 	return []suite{
 		faultsSuite(), overRedisSuite(), recoverySuite(), referenceSuite(), cloudSuite(), idleSuite(),
-		proxyShardsSuite(), servingSuite(), memorySuite(), cacheSuite(), standbySuite(),
+		applicationsSuite(), proxyShardsSuite(), servingSuite(), memorySuite(), cacheSuite(), standbySuite(),
 		sentinelsSuite(), backupSuite(), sweepSuite(), scriptsSuite(), failoverSuite(), proxySuite(), soakSuite(),
 	}
 }

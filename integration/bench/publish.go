@@ -36,7 +36,7 @@ func publications() map[string]publication {
 		"backup":    {"(create|verify|to-dir|to-empty|to-set)-500MB|" + streamCost + "|" + recoveryPoint, "", publishedPairs},
 
 		"overredis": all, "cloud": all, "idle": all, "memory": all, "cache": all, "standby": all, "sentinels": all,
-		"proxyshards": all,
+		"applications": all, "proxyshards": all,
 	}
 }
 

@@ -20,7 +20,11 @@ type dataset struct {
 
 // load writes the dataset to the server at addr.
 func (d dataset) load(ctx context.Context, addr string) error {
-	return pipelined(ctx, addr, d.keys, func(first int) request {
+	return d.loadWithPassword(ctx, addr, "")
+}
+
+func (d dataset) loadWithPassword(ctx context.Context, addr, password string) error {
+	return pipelined(ctx, addr, password, d.keys, func(first int) request {
 		value := newValues(d.valueBytes, uint64(first))
 		return func(out []byte, i int) []byte { return appendSet(out, i, value.next()) }
 	})
@@ -34,21 +38,21 @@ const pipeBatch = 500
 
 // pipelined sends n commands over four pipelined connections. Each connection handles a contiguous
 // range of command numbers and gets its own generator from newRequest.
-func pipelined(ctx context.Context, addr string, n int, newRequest func(first int) request) error {
+func pipelined(ctx context.Context, addr, password string, n int, newRequest func(first int) request) error {
 	const conns = 4
 	errs := [conns]error{}
 	var wg sync.WaitGroup
 	for i := range conns {
 		first, last := n*i/conns, n*(i+1)/conns
-		wg.Go(func() { errs[i] = pipelineRange(ctx, addr, first, last, newRequest(first)) })
+		wg.Go(func() { errs[i] = pipelineRange(ctx, addr, password, first, last, newRequest(first)) })
 	}
 	wg.Wait()
 	return errors.Join(errs[:]...)
 }
 
 // pipelineRange sends the commands numbered [first, last) on one connection.
-func pipelineRange(ctx context.Context, addr string, first, last int, next request) error {
-	c, err := net.Dial("tcp", addr)
+func pipelineRange(ctx context.Context, addr, password string, first, last int, next request) error {
+	c, err := dial(addr, password)
 	if err != nil {
 		return err
 	}
@@ -72,6 +76,22 @@ func pipelineRange(ctx context.Context, addr string, first, last int, next reque
 		}
 	}
 	return ctx.Err()
+}
+
+// dial connects to addr, and authenticates unless password is empty.
+func dial(addr, password string) (net.Conn, error) {
+	c, err := net.Dial("tcp", addr)
+	if err != nil || password == "" {
+		return c, err
+	}
+	if _, err = c.Write(appendCommand(nil, "AUTH", password)); err == nil {
+		err = readReply(bufio.NewReader(c))
+	}
+	if err != nil {
+		c.Close()
+		return nil, err
+	}
+	return c, nil
 }
 
 // appendCommand appends a RESP-encoded command to out.

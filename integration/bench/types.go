@@ -31,7 +31,7 @@ func fillN(command string, n int) func(context.Context, string, int) error {
 }
 
 func fillKey(ctx context.Context, addr, command string, n int) error {
-	return pipelined(ctx, addr, n, func(int) request { return withNumber(command) })
+	return pipelined(ctx, addr, "", n, func(int) request { return withNumber(command) })
 }
 
 // withNumber returns a generator that expands format verbs such as %d in command to the request number.
