@@ -106,6 +106,11 @@ func (p *process) cpu() (time.Duration, error) {
 	return ticks * (time.Second / 100), nil
 }
 
+func (p *process) cpuSeconds() (float64, error) {
+	used, err := p.cpu()
+	return used.Seconds(), err
+}
+
 // rss returns the resident set size of p in bytes.
 func (p *process) rss() (float64, error) {
 	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/statm", p.PID()))
@@ -119,25 +124,14 @@ func (p *process) rss() (float64, error) {
 	return float64(resident * os.Getpagesize()), nil
 }
 
-// infoField returns a numeric INFO field.
-func infoField(ctx context.Context, c *redis.Client, section, field string) (float64, error) {
-	v, err := infoText(ctx, c, section, field)
+// pss returns the proportional set size of p in bytes, which divides shared pages among their users.
+func (p *process) pss() (float64, error) {
+	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/smaps_rollup", p.PID()))
 	if err != nil {
 		return 0, err
 	}
-	return strconv.ParseFloat(v, 64)
-}
-
-// infoText returns an INFO field as a string.
-func infoText(ctx context.Context, c *redis.Client, section, field string) (string, error) {
-	text, err := c.Info(ctx, section).Result()
-	if err != nil {
-		return "", err
-	}
-	for line := range strings.Lines(text) {
-		if v, ok := strings.CutPrefix(line, field+":"); ok {
-			return strings.TrimSpace(v), nil
-		}
-	}
-	return "", fmt.Errorf("INFO %s has no %s", section, field)
+	var kb float64
+	_, rest, _ := strings.Cut(string(b), "\nPss:")
+	_, err = fmt.Sscan(rest, &kb)
+	return kb * 1024, err
 }
