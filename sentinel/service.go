@@ -41,11 +41,7 @@ func (n *nodeLinks) measure(now time.Time) topology.Service {
 // handleCheckDue starts a check. A node without a working link is skipped: the link is redialing it.
 func (lp *loop) handleCheckDue(n *nodeLinks, now time.Time) {
 	v, m := &n.service, lp.m.Agreed().Master(n.command.Node.Master)
-	if m != nil && m.Addr != n.command.Node.Addr {
-		v.Timer.Reset(healthcheck.ReplicaInterval(len(lp.links)))
-	} else {
-		v.Timer.Reset(healthcheck.Interval(len(lp.links)))
-	}
+	v.Timer.Reset(healthcheck.Interval(len(lp.links)))
 	if service := n.measure(now); service.Impaired() {
 		v.Timer.Expedite(healthcheck.MinInterval) // also renews the report to the peers
 	}

@@ -8,10 +8,9 @@ import (
 )
 
 const (
-	// Healthy servers share checksPerSecond, within these bounds on the interval per server. A replica's fault
-	// affects no write yet, so replicas have a smaller budget.
-	checksPerSecond, replicaChecksPerSecond = 30, 3
-	MinInterval, maxInterval                = 2 * time.Second, 20 * time.Second
+	// Healthy servers share checksPerSecond, within these bounds on the interval per server.
+	checksPerSecond          = 30
+	MinInterval, maxInterval = 2 * time.Second, 20 * time.Second
 	// authRetryInterval applies after a failed AUTH. Servers count those, and the checks must not look
 	// like a brute-force attack.
 	authRetryInterval = 20 * time.Second
@@ -26,14 +25,9 @@ const (
 	ReportTTL = 4 * MinInterval
 )
 
-// Interval returns the time between the regular checks of a master among that many nodes.
-func Interval(nodes int) time.Duration { return shareOf(nodes, checksPerSecond) }
-
-// ReplicaInterval is like Interval for a replica.
-func ReplicaInterval(nodes int) time.Duration { return shareOf(nodes, replicaChecksPerSecond) }
-
-func shareOf(nodes, perSecond int) time.Duration {
-	return min(max(time.Duration(nodes)*time.Second/time.Duration(perSecond), MinInterval), maxInterval)
+// Interval returns the time between the regular checks of each of that many nodes.
+func Interval(nodes int) time.Duration {
+	return min(max(time.Duration(nodes)*time.Second/checksPerSecond, MinInterval), maxInterval)
 }
 
 // Start schedules a node's first check. Its phase depends on key, which spreads the checks
