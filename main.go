@@ -7,6 +7,8 @@ import (
 	"io/fs"
 	"os"
 	"os/signal"
+	"slices"
+	"strings"
 	"syscall"
 
 	"github.com/vedette-ha/vedette/cli"
@@ -18,13 +20,22 @@ import (
 var deployFiles embed.FS
 
 func main() {
-	sysmon.Relax()
+	if isDaemon(os.Args) {
+		sysmon.Relax()
+	}
 	title := proctitle.Take()                         // must run before any code retains a string from os.Args
 	units, _ := fs.Sub(deployFiles, "deploy/systemd") // fails only for a malformed name
 	ctx, stop := signalContext()
 	status := cli.Run(ctx, os.Args, cli.Streams{In: os.Stdin, Out: os.Stdout, Err: os.Stderr, Title: title.Set, Units: units})
 	stop()
 	os.Exit(status)
+}
+
+// isDaemon reports whether the program's name or its subcommand is that of a server, a sentinel or a proxy.
+func isDaemon(args []string) bool {
+	return slices.ContainsFunc(args[:min(len(args), 2)], func(arg string) bool {
+		return strings.HasSuffix(arg, "server") || strings.HasSuffix(arg, "sentinel") || arg == "proxy"
+	})
 }
 
 // signalContext returns a context that the first SIGTERM or SIGINT cancels, with a [cli.Signal] as its

@@ -44,7 +44,7 @@ func (d *router) listenToServer(ctx context.Context, addr string) {
 	}
 }
 
-// hasWaitingClients reports whether a client has waited for the server at addr for longer than a healthy one takes.
+// hasWaitingClients reports whether a client waits for a reply, a message or an invalidation from the server at addr.
 func (d *router) hasWaitingClients(addr string) (found bool) {
 	for _, l := range loopsOf(d.ports) {
 		if found || l.clients.Load() == 0 {
@@ -52,8 +52,7 @@ func (d *router) hasWaitingClients(addr string) (found bool) {
 		}
 		l.call(func() {
 			for c := range l.conns.All() {
-				isLate := c.sentAt != 0 && l.now()-c.sentAt >= heartbeat.Interval
-				if c.addr == addr && (c.waiting || isLate) {
+				if c.addr == addr && (c.raw || !c.session.Dormant()) {
 					found = true
 					return
 				}

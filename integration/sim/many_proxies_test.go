@@ -159,3 +159,30 @@ func TestIdleFleetSharesABudgetOfSubscriptions(t *testing.T) {
 		}
 	})
 }
+
+// A subscriber sends nothing, but it waits, so its proxy must not wait for a turn.
+func TestFleetDelaysNoSubscriberAfterALinkFault(t *testing.T) {
+	for name, fault := range map[string]func(*cluster){
+		"forgotten connections": func(c *cluster) { c.net.Forget(clientIP, c.sentinelsMasterIP()) },
+		"failed link":           func(c *cluster) { c.inject("cut c n1") },
+	} {
+		t.Run(name, func(t *testing.T) {
+			withReferenceTiming(t, 1, func(c *cluster, _ *application) {
+				defer startFleet(c, 200, new(atomic.Int64))()
+				subscriber, err := client.Dial(c.ctx, "tcp", proxyIP+":6380", client.Options{Dial: c.net.Host(observerIP).Dial})
+				c.must(err)
+				defer subscriber.Close()
+				_, err = subscriber.Do(c.ctx, "SUBSCRIBE", "news")
+				c.must(err)
+				time.Sleep(time.Second)
+				fault(c)
+				ctx, cancel := context.WithTimeout(c.ctx, time.Second)
+				defer cancel()
+				c.command(c.currentMaster(), "PUBLISH", "news", "text")
+				if _, err := subscriber.Receive(ctx); err != nil {
+					t.Error(err)
+				}
+			})
+		})
+	}
+}

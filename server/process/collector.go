@@ -239,9 +239,10 @@ type idleDetector struct {
 func (q *idleDetector) isIdle() bool { return q.seconds >= idleSeconds }
 
 // noteAllocated ends the idle period after a burst of allocations, such as by a load or a few large commands.
+// That forces no further GC, because regular bursts would each cost one.
 func (q *idleDetector) noteAllocated(total int64) {
 	if total-q.allocated > maxIdleBurst {
-		q.seconds, q.collected = 0, false
+		q.seconds = 0
 	}
 	q.allocated = total
 }
