@@ -232,17 +232,18 @@ const (
 type idleDetector struct {
 	commands  uint64 // command count at the previous check
 	allocated int64  // Heap.Allocated at the previous call of Tune
-	seconds   int    // consecutive idle seconds
+	seconds   int    // consecutive seconds with few commands
+	calm      int    // seconds since the last burst of allocations
 	collected bool   // this idle period has already been handled
 }
 
-func (q *idleDetector) isIdle() bool { return q.seconds >= idleSeconds }
+func (q *idleDetector) isIdle() bool { return min(q.seconds, q.calm) >= idleSeconds }
 
 // noteAllocated ends the idle period after a burst of allocations, such as by a load or a few large commands.
-// That forces no further GC, because regular bursts would each cost one.
+// That neither causes nor postpones a forced GC: the regular scan of the data files also allocates in bursts.
 func (q *idleDetector) noteAllocated(total int64) {
 	if total-q.allocated > maxIdleBurst {
-		q.seconds = 0
+		q.calm = 0
 	}
 	q.allocated = total
 }
@@ -253,11 +254,12 @@ func (g *Collector) TidyWhenQuiet(commands uint64) {
 	q := &g.idle
 	busy := commands-q.commands >= idleCommandRate
 	q.commands = commands
+	q.calm++
 	if busy {
 		q.seconds, q.collected = 0, false
 		return
 	}
-	if q.seconds++; !q.isIdle() || q.collected || g.disabled {
+	if q.seconds++; q.seconds < idleSeconds || q.collected || g.disabled {
 		return
 	}
 	q.collected = true

@@ -88,4 +88,7 @@ func TestIdleServerCollectsEarly(t *testing.T) {
 			t.Errorf("after %+v: %d percent", step, percent)
 		}
 	}
+	if g.idle.seconds < idleSeconds {
+		t.Error("allocations postpone the forced GC")
+	}
 }
