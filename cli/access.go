@@ -72,6 +72,7 @@ type connSettings struct {
 	profile     profile.Profile // zero if none applies
 	profileOnly bool            // ignore flags and variables
 	direct      bool            // the command addresses one server, so --user and --password-file are meant for it
+	loginOnly   bool            // leave out TLS, whose files are costly to parse
 }
 
 // parseAccess reads deploymentFlags. nodes are data servers that the command addresses directly.
@@ -330,6 +331,9 @@ func password(file string, variables ...string) (string, error) {
 // tlsConfig returns the client TLS configuration, or nil for plaintext. A TLS file or name implies TLS,
 // unless tls is turned off with at least the same precedence.
 func (s *connSettings) tlsConfig() (*tls.Config, error) {
+	if s.loginOnly {
+		return nil, nil
+	}
 	for _, from := range []func(string) string{s.flag, s.variable, func(name string) string { return s.profile.Values[name] }} {
 		switch text := from("tls"); strings.ToLower(text) {
 		case "no", "false", "off", "0":

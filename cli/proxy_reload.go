@@ -47,7 +47,9 @@ func withLogin(o, from client.Options) client.Options {
 }
 
 func (r *proxyReloader) readAccess() *admin.Access {
-	if a, err := r.settings.Load().access(); err == nil {
+	settings := *r.settings.Load()
+	settings.loginOnly = true // this runs for every dial
+	if a, err := settings.access(); err == nil {
 		r.access.Store(&a)
 	}
 	return r.access.Load()

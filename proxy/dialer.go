@@ -261,6 +261,9 @@ func (l *eventLoop) dialFailed(c *conn, err error) {
 	l.touch(c)
 	c.session.Disconnected()
 	l.detached(c, client.Reason(err))
+	if d := &l.dialer; d.failure != "" && !l.readOnly { // a read port tries its next replica
+		d.notBefore = max(d.notBefore, l.now()+l.opts.fleet.redialDelay())
+	}
 }
 
 // noteRestart checks the result of a dial. A server that refuses connections has restarted when it returns,

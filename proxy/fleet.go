@@ -24,3 +24,23 @@ func (f *fleet) drawsTurn() bool {
 	size := f.size.Load()
 	return size <= budgetedProxies || rand.Int64N(size) < budgetedProxies
 }
+
+// redialDelay returns the least time after a failed dial. A large fleet that retried at the usual rate would take
+// the CPUs from the sentinels on its hosts. A new route ends the wait.
+func (f *fleet) redialDelay() time.Duration {
+	const perProxy, limit = 4 * time.Millisecond, 500 * time.Millisecond
+	size := f.size.Load()
+	if size <= budgetedProxies {
+		return 0
+	}
+	return time.Duration(min(size, int64(limit/perProxy))) * perProxy
+}
+
+// relayDelay returns how long a search for a relay waits. After a crash, the failover then ends the searches of a large
+// fleet before they cost each sentinel a TLS handshake for each proxy.
+func (f *fleet) relayDelay() time.Duration {
+	if f.size.Load() <= budgetedProxies {
+		return 0
+	}
+	return 300 * time.Millisecond
+}

@@ -191,7 +191,7 @@ func (l *eventLoop) pollTimeout() time.Duration {
 	case len(l.dirty) > 0:
 		return 0
 	case l.dialer.queued() > 0:
-		return probeInterval
+		return min(max(l.dialer.notBefore-l.now(), probeInterval), timerResolution)
 	case l.timers.Len() > 0, l.processes.waiting.Len() > 0, l.stop.step != serving:
 		return timerResolution
 	case l.conns.Len()+l.closing.Len()+l.tunnels.servers.Len()+l.markers.Len() > 0, l.peak.bytes >= minReleasedBytes, l.symptoms.clients.Watching():

@@ -3,6 +3,7 @@ package proxy
 import (
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/vedette-ha/vedette/internal/client"
 	"github.com/vedette-ha/vedette/internal/web"
@@ -17,7 +18,8 @@ func NoTLS(dial client.DialFunc) client.DialFunc { return dial }
 // insertRelay returns the proxy's relay dialer. If o allows relays, it makes o.DialServer use that dialer,
 // below TLS.
 func insertRelay(o *Options) *relay.Dialer {
-	d := relay.New(relay.Options{Master: o.Master, Direct: o.DialServer, Sentinel: o.Sentinel, Timeout: o.Timeout, Log: o.Log})
+	d := relay.New(relay.Options{Master: o.Master, Direct: o.DialServer, Sentinel: o.Sentinel, Timeout: o.Timeout, Log: o.Log,
+		Hesitation: func() time.Duration { return o.fleet.relayDelay() }})
 	if o.SecureServer != nil {
 		o.DialServer = o.SecureServer(d.Dial)
 	}

@@ -3,10 +3,12 @@ package main
 import (
 	"context"
 	"fmt"
+	"net"
 	"os"
 	"slices"
 	"strconv"
 
+	"github.com/vedette-ha/vedette/internal/client"
 	"github.com/vedette-ha/vedette/internal/platform/child"
 	"github.com/vedette-ha/vedette/internal/reference/loopback"
 )
@@ -68,6 +70,7 @@ func fleetSuite() suite {
 func runFleet(ctx context.Context, b *bench) error {
 	for pair := range b.pairs {
 		for _, f := range fleetRuns() {
+			f.crowd.count = b.scaledCount(f.crowd.count)
 			if err := b.record(f.name, vedetteSide, pair, func() (metrics, error) { return f.measure(ctx, b, vedetteSide) }); err != nil {
 				return err
 			}
@@ -78,9 +81,6 @@ func runFleet(ctx context.Context, b *bench) error {
 
 // start starts the crowd's processes, and returns once they are ready. The caller kills them, also after an error.
 func (c crowd) start(ctx context.Context, b *bench, set *loopback.Set) (started []*child.Process, err error) {
-	if b.quick {
-		c.count /= 20
-	}
 	if c.count == 0 {
 		return nil, nil
 	}
@@ -110,6 +110,21 @@ func (c crowd) start(ctx context.Context, b *bench, set *loopback.Set) (started 
 	return started, nil
 }
 
+// connectClients gives each proxy of the crowd an idle client, which the proxy must move to the new master.
+func (c crowd) connectClients(ctx context.Context, set *loopback.Set, started []*child.Process) (idleConns, error) {
+	var addrs []string
+	for _, p := range started {
+		addrs = append(addrs, p.Addr())
+		for i := 1; c.kind == embeddedProxies && i < c.count; i++ {
+			addrs = append(addrs, net.JoinHostPort(crowdIP(i).String(), strconv.Itoa(p.Port)))
+		}
+	}
+	conns := make(idleConns, len(addrs))
+	return conns, conns.connect(ctx, func(ctx context.Context, i int) (*client.Conn, error) {
+		return client.Dial(ctx, "tcp", addrs[i], client.Options{Password: set.Password(), BufferBytes: idleBufferBytes})
+	})
+}
+
 func reportFleet(t *table, j *journal, _ []benchCase) {
 	t.head = []string{"longest pause, ms, beside"}
 	for _, f := range fleetFaults() {
@@ -127,7 +142,7 @@ func reportFleet(t *table, j *journal, _ []benchCase) {
 		t.row(append(cells, fmt.Sprint(anomalies))...)
 	}
 	t.note("Median and range. %d default clients write through one local proxy of the reference deployment, which holds %d MB. "+
-		"The other proxies are idle. The Sentinel clients start half a second before the fault, and use TLS. All processes share one host's CPUs.", faultClients, fleetDataset().keys*fleetDataset().valueBytes/1e6)
+		"Each other proxy has one idle client. The Sentinel clients start half a second before the fault, and use TLS. All processes share one host's CPUs.", faultClients, fleetDataset().keys*fleetDataset().valueBytes/1e6)
 }
 
 func fleetDataset() dataset { return dataset{keys: 100_000, valueBytes: 500} }

@@ -87,7 +87,7 @@ func (f idleFault) measure(ctx context.Context, b *bench, side string) (metrics,
 	n := f.idleCount(b, side)
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Minute)
 	defer cancel()
-	c, maxClients := b.referenceConfig(vedetteSide), strconv.Itoa(f.conns+f.conns/8+100) // one host gets nine tenths
+	c, maxClients := b.referenceConfig(vedetteSide), strconv.Itoa(f.conns+f.conns/8+100+4*f.crowd.count) // one host gets nine tenths
 	c.ServerLines = []string{"maxclients " + maxClients}
 	set, err := b.startReference(ctx, c, "--maxclients", maxClients)
 	if err != nil {
@@ -103,6 +103,11 @@ func (f idleFault) measure(ctx context.Context, b *bench, side string) (metrics,
 	for _, p := range fleet {
 		defer p.Kill()
 	}
+	if err != nil {
+		return nil, err
+	}
+	crowdClients, err := f.crowd.connectClients(ctx, set, fleet)
+	defer crowdClients.close()
 	if err != nil {
 		return nil, err
 	}
@@ -134,7 +139,7 @@ func (f idleFault) measure(ctx context.Context, b *bench, side string) (metrics,
 	if err := f.inject(ctx, set, operator); err != nil {
 		return nil, err
 	}
-	if err := awaitResumed(ctx, set, operator, n+faultClients); err != nil {
+	if err := awaitResumed(ctx, set, operator, n+len(crowdClients)+faultClients); err != nil {
 		return nil, err
 	}
 	m["resume_ms"] = milliseconds(time.Since(injected))
@@ -143,7 +148,7 @@ func (f idleFault) measure(ctx context.Context, b *bench, side string) (metrics,
 	}
 	ended := time.Now()
 	a.stop()
-	m["pause_ms"], m["anomalies"] = milliseconds(a.longestPause(injected, ended)), float64(idle.countAnomalies(ctx))
+	m["pause_ms"], m["anomalies"] = milliseconds(a.longestPause(injected, ended)), float64(idle.countAnomalies(ctx)+crowdClients.countAnomalies(ctx))
 	for _, w := range a.writers {
 		m["anomalies"] += float64(w.sent - len(w.acks))
 	}

@@ -142,14 +142,7 @@ func TestIdleFleetSharesABudgetOfSubscriptions(t *testing.T) {
 	const size = 100
 	withProxy(t, 1, true, func(c *cluster, _ *proxyNode) {
 		var dials atomic.Int64
-		defer startFleet(c, size, new(atomic.Int64), func(o *proxy.Options) {
-			o.SecureServer = func(dial client.DialFunc) client.DialFunc {
-				return func(ctx context.Context, network, addr string) (net.Conn, error) {
-					dials.Add(1)
-					return dial(ctx, network, addr)
-				}
-			}
-		})()
+		defer startFleet(c, size, new(atomic.Int64), countDials(&dials))()
 		time.Sleep(6 * time.Second) // past the first probes
 		before := dials.Load()
 		c.net.Isolate(c.sentinelsMasterIP())
@@ -184,5 +177,40 @@ func TestFleetDelaysNoSubscriberAfterALinkFault(t *testing.T) {
 				}
 			})
 		})
+	}
+}
+
+// A proxy redials a dead master for its clients, even if they are idle.
+func TestFleetSharesABudgetOfRedials(t *testing.T) {
+	const size = 40
+	withProxy(t, 1, true, func(c *cluster, _ *proxyNode) {
+		var dials atomic.Int64
+		defer startFleet(c, size, new(atomic.Int64), countDials(&dials))()
+		for i := range size {
+			conn, err := client.Dial(c.ctx, "tcp", fleetIP(i)+":6380", client.Options{Dial: c.net.Host(observerIP).Dial})
+			c.must(err)
+			defer conn.Close()
+			_, err = conn.Do(c.ctx, "SET", "k", i)
+			c.must(err)
+		}
+		time.Sleep(time.Second)
+		before := dials.Load()
+		c.inject("kill n1")
+		time.Sleep(200 * time.Millisecond)
+		if n := dials.Load() - before; n < size || n > 4*size {
+			t.Errorf("%d proxies have made %d connection attempts", size, n)
+		}
+	})
+}
+
+// countDials counts the attempts of proxies to connect to data servers.
+func countDials(dials *atomic.Int64) func(*proxy.Options) {
+	return func(o *proxy.Options) {
+		o.SecureServer = func(dial client.DialFunc) client.DialFunc {
+			return func(ctx context.Context, network, addr string) (net.Conn, error) {
+				dials.Add(1)
+				return dial(ctx, network, addr)
+			}
+		}
 	}
 }

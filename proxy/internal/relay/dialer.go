@@ -40,6 +40,8 @@ type Options struct {
 	Sentinel client.Options
 	Timeout  time.Duration // for a search
 	Log      zerolog.Logger
+	// Hesitation, if set, returns how long a search tries no further sentinel.
+	Hesitation func() time.Duration
 }
 
 // Dialer connects to data servers. It is safe for concurrent use.

@@ -168,6 +168,9 @@ func (s *searcher) race(ctx context.Context, p *path, current string, failures m
 			if followed, connected := s.progress(p, began); !followed || connected {
 				return "", false
 			}
+			if s.opts.Hesitation != nil && time.Since(began) < s.opts.Hesitation() {
+				continue
+			}
 			var sentinels []string
 			s.locked(func() { sentinels = p.sentinels })
 			for _, route := range append([]string{direct}, sentinels...) {
