@@ -7,6 +7,7 @@ import (
 	"os"
 	"slices"
 	"strconv"
+	"time"
 
 	"github.com/vedette-ha/vedette/internal/client"
 	"github.com/vedette-ha/vedette/internal/platform/child"
@@ -123,6 +124,15 @@ func (c crowd) connectClients(ctx context.Context, set *loopback.Set, started []
 	return conns, conns.connect(ctx, func(ctx context.Context, i int) (*client.Conn, error) {
 		return client.Dial(ctx, "tcp", addrs[i], client.Options{Password: set.Password(), BufferBytes: idleBufferBytes})
 	})
+}
+
+// beginRush starts a crowd of Sentinel clients, and returns when the fault is due.
+func (c crowd) beginRush(started []*child.Process) error {
+	if c.kind != sentinelClients {
+		return nil
+	}
+	defer time.Sleep(rushTime / 8)
+	return started[0].Signal(sigRush)
 }
 
 func reportFleet(t *table, j *journal, _ []benchCase) {

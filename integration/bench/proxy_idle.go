@@ -129,11 +129,8 @@ func (f idleFault) measure(ctx context.Context, b *bench, side string) (metrics,
 	if master, err := set.Master(ctx); err != nil || master != 0 {
 		return nil, cmp.Or(err, errors.New("the sentinels failed over before the fault"))
 	}
-	if f.crowd.kind == sentinelClients {
-		if err := fleet[0].Signal(sigRush); err != nil {
-			return nil, err
-		}
-		time.Sleep(rushTime / 8)
+	if err := f.crowd.beginRush(fleet); err != nil {
+		return nil, err
 	}
 	injected := time.Now()
 	if err := f.inject(ctx, set, operator); err != nil {

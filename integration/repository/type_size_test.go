@@ -40,7 +40,7 @@ func outsizedTypes() map[string]int {
 		"sentinel.loop":                        27,
 		"server.Server":                        101,
 		"server.session":                       76,
-		"server/appendonly.File":               29,
+		"server/appendonly.File":               28,
 		"server/cluster.State":                 22,
 		"server/command.Ctx":                   29,
 		"server/indexes.Set":                   18,

@@ -209,7 +209,7 @@ var catalog = [...]KindInfo{
 	{KindWritableReplica, Healthy, 0, "a replica accepts client writes"},
 	{KindClientsAffected, Healthy, slowness, "clients time out, wait long, read slowly or have a bad network path, and no other finding explains it"},
 	{KindProxyGone, Healthy, 0, "a proxy stopped sending heartbeats within the last 15 minutes, without shutting down"},
-	{KindProxyStopped, Healthy, shared, "a proxy that `vedette.yaml` does not list was stopped with clients within the last 15 minutes"},
+	{KindProxyStopped, Healthy, shared, "a proxy that `vedette.yaml` does not list was stopped with clients within the last 15 minutes, and no new proxy has started in its place"},
 	{KindToolDenied, Healthy, 0, "a server or sentinel denies access to the tool"},
 	{KindToolCannotReach, Healthy, 0, "a server or sentinel is up, but the tool cannot reach it"},
 	{KindToolCannotResolve, Healthy, shared, "the tool cannot resolve some host names"},
