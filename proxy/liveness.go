@@ -153,8 +153,8 @@ func (d *router) wakeLinks() {
 	}
 }
 
-// pollInterval returns the time between polls of a sentinel, which is usual in a small fleet without a fault. Any
-// goroutine may call it.
+// pollInterval returns the time between polls of a sentinel. A fault shortens the usual interval, and a large fleet
+// lengthens it. Any goroutine may call it.
 func (d *router) pollInterval(usual time.Duration) time.Duration {
 	switch until := d.alertUntil.Load(); {
 	case d.migration.watchedBy(d):

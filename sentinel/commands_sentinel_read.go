@@ -17,6 +17,7 @@ import (
 
 var errNoSuchMaster = resp.NewError("ERR No such master with that name")
 
+// withMaster runs f on the event loop with the named master, or returns errNoSuchMaster.
 func (s *Sentinel) withMaster(ctx context.Context, name string, f func(lp *loop, m *failover.Master)) error {
 	exists := false
 	err := s.do(ctx, func(lp *loop) {

@@ -141,9 +141,9 @@ func (g *Collector) Tune(ks keyspace.Stats, maxMemory uint64) {
 	if time.Since(g.began) < time.Duration(g.nextAt.Load()) {
 		return
 	}
-	// Estimate the live heap: objects beyond the dataset size plus a margin are assumed to be garbage.
 	heap := MeasureHeap()
 	g.idle.noteAllocated(heap.Allocated)
+	// Estimate the live heap: objects beyond the dataset size plus a margin are assumed to be garbage.
 	live := min(heap.Objects, data+data/4+headroom/4)
 	percent, action := g.decide(data, live, headroom)
 	if g.garbage.takeIfDue(max(headroom/4, data/8), time.Since(g.began)) {

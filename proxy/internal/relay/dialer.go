@@ -40,7 +40,7 @@ type Options struct {
 	Sentinel client.Options
 	Timeout  time.Duration // for a search
 	Log      zerolog.Logger
-	// Hesitation, if set, returns how long a search tries no further sentinel.
+	// Hesitation, if set, returns how long a search waits before it tries the sentinels. At most half of Timeout applies.
 	Hesitation func() time.Duration
 }
 

@@ -168,7 +168,7 @@ func (s *searcher) race(ctx context.Context, p *path, current string, failures m
 			if followed, connected := s.progress(p, began); !followed || connected {
 				return "", false
 			}
-			if s.opts.Hesitation != nil && time.Since(began) < s.opts.Hesitation() {
+			if s.opts.Hesitation != nil && time.Since(began) < min(s.opts.Hesitation(), s.opts.Timeout/2) {
 				continue
 			}
 			var sentinels []string
