@@ -21,14 +21,15 @@ import (
 type proxyReloader struct {
 	log      zerolog.Logger
 	settings atomic.Pointer[connSettings]
-	access   atomic.Pointer[admin.Access] // the last that could be read
+	access   atomic.Pointer[admin.Access] // the last logins that could be read
+	usesTLS  bool                         // cannot change without a restart
 	logged   string                       // why the profile is not in effect; only sentinels uses it
 }
 
 // connectProxy sets the options with which a proxy reaches one deployment. a is the result of settings.access.
 // Certificates are reloaded until ctx is canceled.
 func connectProxy(ctx context.Context, settings *connSettings, a admin.Access, o *proxy.Options) {
-	r := &proxyReloader{log: o.Log}
+	r := &proxyReloader{log: o.Log, usesTLS: a.Sentinel.TLS != nil}
 	r.settings.Store(settings)
 	r.access.Store(&a)
 	o.Sentinels, o.ReloadSentinels = a.Sentinels, r.sentinels
@@ -80,7 +81,7 @@ func (r *proxyReloader) reloadProfile() error {
 		return errors.New("a proxy that reads a password or certificate from a pipe needs a restart")
 	}
 	a, err := next.access()
-	if err = cmp.Or(err, checkReloadable(current, next, r.access.Load(), &a)); err != nil {
+	if err = cmp.Or(err, r.checkReloadable(current, next, &a)); err != nil {
 		return err
 	}
 	r.settings.Store(next)
@@ -89,11 +90,11 @@ func (r *proxyReloader) reloadProfile() error {
 }
 
 // checkReloadable returns an error if a change needs a restart.
-func checkReloadable(current, next *connSettings, before, after *admin.Access) error {
+func (r *proxyReloader) checkReloadable(current, next *connSettings, after *admin.Access) error {
 	switch {
 	case next.value("master") != current.value("master"):
 		return errors.New("changing the master name needs a restart of the proxy")
-	case (after.Sentinel.TLS == nil) != (before.Sentinel.TLS == nil):
+	case (after.Sentinel.TLS != nil) != r.usesTLS:
 		return errors.New("turning TLS on or off needs a restart of the proxy")
 	case (next.value("cert") == "") != (current.value("cert") == ""): // the start checks who may borrow it
 		return errors.New("adding or removing the client certificate needs a restart of the proxy")

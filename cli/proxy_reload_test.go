@@ -48,6 +48,7 @@ func TestProxyReloadsItsProfile(t *testing.T) {
 		{"", valid, "[b:1] bob two", "Reloaded"},
 		{" --sentinel c:1", valid, "[c:1] bob two", "Reloaded"},
 		{" --master m", valid + "master other", "[b:1] bob two", "Reloaded"},
+		{" --tls", valid, "[b:1] bob two", "Reloaded"},
 		{"", valid + "master other", kept, "master name needs a restart"},
 		{"", valid + "tls yes", kept, "TLS on or off needs a restart"},
 		{"", valid + "tls no\ncert first", kept, "certificate needs a restart"},
@@ -67,6 +68,7 @@ func TestProxyReloadsItsProfile(t *testing.T) {
 			if err != nil {
 				return err
 			}
+			o.ServerReload(client.Options{}) // a running proxy has dialed
 			writeFiles(t, ".", "profile", tt.profile)
 			o.ReloadSentinels()
 			login := o.ServerReload(client.Options{})
