@@ -69,10 +69,10 @@ func profileFlag() cli.Flag {
 // connSettings resolves the connection options of one command.
 type connSettings struct {
 	c           *cli.Context
-	profile     profile.Profile // zero if none applies
-	profileOnly bool            // ignore flags and variables
-	direct      bool            // the command addresses one server, so --user and --password-file are meant for it
-	loginOnly   bool            // leave out TLS, whose files are costly to parse
+	profile     profile.Profile        // zero if none applies
+	profileOnly bool                   // ignore flags and variables
+	direct      bool                   // the command addresses one server, so --user and --password-file are meant for it
+	tlsCache    *tlsconfig.ClientCache // may be nil
 }
 
 // parseAccess reads deploymentFlags. nodes are data servers that the command addresses directly.
@@ -331,9 +331,6 @@ func password(file string, variables ...string) (string, error) {
 // tlsConfig returns the client TLS configuration, or nil for plaintext. A TLS file or name implies TLS,
 // unless tls is turned off with at least the same precedence.
 func (s *connSettings) tlsConfig() (*tls.Config, error) {
-	if s.loginOnly {
-		return nil, nil
-	}
 	for _, from := range []func(string) string{s.flag, s.variable, func(name string) string { return s.profile.Values[name] }} {
 		switch text := from("tls"); strings.ToLower(text) {
 		case "no", "false", "off", "0":
@@ -346,7 +343,7 @@ func (s *connSettings) tlsConfig() (*tls.Config, error) {
 		default:
 			return nil, usagef("VEDETTE_TLS must be yes or no; got %q", text)
 		}
-		return tlsconfig.ClientConfig(tlsconfig.ClientOptions{
+		return s.tlsCache.Config(tlsconfig.ClientOptions{
 			Files:      tlsconfig.Files{CACert: s.value("cacert"), CADir: s.value("cacertdir"), Cert: s.value("cert"), Key: s.value("key")},
 			ServerName: s.value("sni"), Insecure: s.flag("insecure") == "true",
 		})

@@ -13,6 +13,7 @@ import (
 	"github.com/vedette-ha/vedette/cli/internal/daemon"
 	"github.com/vedette-ha/vedette/internal/admin"
 	"github.com/vedette-ha/vedette/internal/client"
+	"github.com/vedette-ha/vedette/internal/tlsconfig"
 	"github.com/vedette-ha/vedette/proxy"
 )
 
@@ -30,6 +31,7 @@ type proxyReloader struct {
 // Certificates are reloaded until ctx is canceled.
 func connectProxy(ctx context.Context, settings *connSettings, a admin.Access, o *proxy.Options) {
 	r := &proxyReloader{log: o.Log, usesTLS: a.Sentinel.TLS != nil}
+	settings.tlsCache = new(tlsconfig.ClientCache) // they are read for every dial
 	r.settings.Store(settings)
 	r.access.Store(&a)
 	o.Sentinels, o.ReloadSentinels = a.Sentinels, r.sentinels
@@ -48,9 +50,7 @@ func withLogin(o, from client.Options) client.Options {
 }
 
 func (r *proxyReloader) readAccess() *admin.Access {
-	settings := *r.settings.Load()
-	settings.loginOnly = true // this runs for every dial
-	if a, err := settings.access(); err == nil {
+	if a, err := r.settings.Load().access(); err == nil {
 		r.access.Store(&a)
 	}
 	return r.access.Load()

@@ -3,6 +3,7 @@ package tlsconfig
 import (
 	"crypto/tls"
 	"errors"
+	"sync/atomic"
 )
 
 // ClientOptions holds the TLS options of a command-line client.
@@ -16,6 +17,37 @@ type ClientOptions struct {
 // they signed, and checks the name only if ServerName is set. Otherwise it uses the system roots and
 // verifies the host name.
 func ClientConfig(o ClientOptions) (*tls.Config, error) {
+	return new(loadedConfig).loadClient(o)
+}
+
+// ClientCache repeats the last result of [ClientConfig] until an option or a file changes, because parsing the files is
+// costly. It is safe for concurrent use. A nil ClientCache always reads the files.
+type ClientCache struct{ last atomic.Pointer[cachedClient] }
+
+type cachedClient struct {
+	loadedConfig
+	options ClientOptions
+}
+
+// Config returns a configuration that the caller may modify.
+func (c *ClientCache) Config(o ClientOptions) (_ *tls.Config, err error) {
+	if c == nil {
+		return ClientConfig(o)
+	}
+	last := c.last.Load()
+	if last == nil || last.options != o || last.isOutdated() {
+		last = &cachedClient{options: o}
+		if last.client, err = last.loadClient(o); err != nil {
+			return nil, err
+		}
+		c.last.Store(last)
+	}
+	return last.client.Clone(), nil
+}
+
+// loadClient implements [ClientConfig], and adds the stamps of its files to m.
+func (m *loadedConfig) loadClient(o ClientOptions) (*tls.Config, error) {
+	m.stamp(o.Cert, o.Key)
 	conf := &tls.Config{MinVersion: tls.VersionTLS12, ServerName: o.ServerName, InsecureSkipVerify: o.Insecure}
 	if (o.Cert == "") != (o.Key == "") {
 		return nil, errors.New("a certificate and its key must be given together")
@@ -24,6 +56,7 @@ func ClientConfig(o ClientOptions) (*tls.Config, error) {
 	if err != nil {
 		return nil, err
 	}
+	m.stamps = append(m.stamps, cas.stamps...)
 	if len(cas.certs) == 0 && o.CADir != "" {
 		return nil, cas.noCAError(o.CADir)
 	}

@@ -2,7 +2,10 @@ package tlsconfig
 
 import (
 	"crypto/tls"
+	"crypto/x509"
+	"errors"
 	"net"
+	"os"
 	"testing"
 	"time"
 
@@ -65,5 +68,39 @@ func TestClientConfig(t *testing.T) {
 	}
 	if _, err := ClientConfig(ClientOptions{Files: Files{Cert: cert}}); err == nil {
 		t.Error("a certificate without its key was accepted")
+	}
+}
+
+func TestClientCacheFollowsTheFiles(t *testing.T) {
+	ca, cache := testca.New(t), new(ClientCache)
+	o := ClientOptions{Files: files(ca, "one")}
+	leaf := func() *x509.Certificate {
+		t.Helper()
+		conf, err := cache.Config(o)
+		if err != nil {
+			t.Fatal(err)
+		}
+		own, _ := conf.GetClientCertificate(nil)
+		return own.Leaf
+	}
+	if first := leaf(); leaf() != first {
+		t.Error("unchanged files were parsed again")
+	}
+	cert, key := ca.Issue("two", time.Hour)
+	if err := errors.Join(os.Rename(cert, o.Cert), os.Rename(key, o.Key)); err != nil {
+		t.Fatal(err)
+	}
+	if name := leaf().Subject.CommonName; name != "two" {
+		t.Errorf("got the certificate %q after a renewal", name)
+	}
+	o.Cert, o.Key = ca.Issue("three", time.Hour)
+	if name := leaf().Subject.CommonName; name != "three" {
+		t.Errorf("got the certificate %q after a change of the options", name)
+	}
+	if err := os.Remove(o.CACert); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := cache.Config(o); err == nil {
+		t.Error("a missing CA file went unnoticed")
 	}
 }

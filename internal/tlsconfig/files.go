@@ -114,6 +114,11 @@ func (m *loadedConfig) stamp(paths ...string) {
 	}
 }
 
+// isOutdated reports whether a file has changed since it was loaded.
+func (m *loadedConfig) isOutdated() bool {
+	return slices.ContainsFunc(m.stamps, func(s fileStamp) bool { return stampOf(s.path) != s })
+}
+
 // alwaysPresentCert makes a client send its certificate whenever one is requested. By default Go
 // withholds it if the server lists other CAs, and the server then misleadingly reports a missing
 // certificate.

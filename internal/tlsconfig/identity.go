@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -40,7 +39,7 @@ func (id *Identity) Remarks() []string { return id.current.Load().warnings }
 // next call retries, since the certificate and key may be in the middle of an update.
 func (id *Identity) Refresh() (changed bool, err error) {
 	old := id.current.Load()
-	if !slices.ContainsFunc(old.stamps, func(s fileStamp) bool { return stampOf(s.path) != s }) {
+	if !old.isOutdated() {
 		return false, nil
 	}
 	m, err := id.files.load()
