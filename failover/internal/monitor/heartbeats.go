@@ -254,7 +254,7 @@ func (rs *ReplicaSet) whyNoEvidence() string {
 		case n.respondsWithoutBeats():
 			return addr + " " + n.beats.refusal
 		case n == rs.Master && !n.beats.subscribed():
-			return addr + " has sent no heartbeat yet"
+			return addr + " is not sending heartbeats"
 		case n == rs.Master, !rs.beating(n):
 		case !rs.listensToMaster(n):
 			return addr + " receives no heartbeats from the master"
