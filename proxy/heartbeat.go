@@ -77,9 +77,8 @@ func (l *sentinelLink) encodeHeartbeat(follows bool) []byte {
 	}
 	for _, p := range l.d.ports {
 		for _, loop := range p.loops {
-			loop.call(func() {
-				h.Master, h.Clients, h.Waiting = cmp.Or(h.Master, loop.route.master), h.Clients+loop.conns.Len(), h.Waiting+loop.stats.Waiting
-			})
+			s := loop.summary()
+			h.Master, h.Clients, h.Waiting = cmp.Or(h.Master, s.master), h.Clients+s.clients, h.Waiting+s.waiting
 		}
 		if l.order.Active && !p.readOnly {
 			d := p.drainProgress()

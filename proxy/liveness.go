@@ -107,7 +107,7 @@ func (l *serverListener) alive(ctx context.Context, r heartbeat.Report) {
 	if r.At.Sub(l.checkedAt) >= 2*heartbeat.Interval && r.At.Sub(l.aliveSince) >= patience {
 		l.checkedAt = r.At
 		for _, loop := range loopsOf(l.d.ports) {
-			if loop.clients.Load() == 0 {
+			if !loop.hasActiveClients() {
 				continue
 			}
 			loop.post(func() {

@@ -62,6 +62,7 @@ type eventLoop struct {
 	symptoms    loopSymptoms
 	stall       loopStall
 	stop        loopStop
+	quiet       quietState
 
 	clients atomic.Int64 // including those in the inbox
 	// resubscribedOn is the master on which no subscriber waits for a connection; nil if one does.
@@ -187,11 +188,19 @@ func (l *eventLoop) run(ctx context.Context) error {
 func (l *eventLoop) now() time.Duration { return l.shared.Now }
 
 func (l *eventLoop) pollTimeout() time.Duration {
+	timeout := l.housekeepingTimeout()
 	switch {
 	case len(l.dirty) > 0:
 		return 0
-	case l.dialer.queued() > 0:
-		return min(max(l.dialer.notBefore-l.now(), probeInterval), timerResolution)
+	case l.dialer.queued() > 0 && len(l.route.servers) > 0: // so there is a connection, and a timeout
+		return min(max(l.dialer.notBefore-l.now(), probeInterval), timeout)
+	}
+	return timeout
+}
+
+// housekeepingTimeout returns the time until the timers or the sweep need to run, or -1 if they do not.
+func (l *eventLoop) housekeepingTimeout() time.Duration {
+	switch {
 	case l.timers.Len() > 0, l.processes.waiting.Len() > 0, l.stop.step != serving:
 		return timerResolution
 	case l.conns.Len()+l.closing.Len()+l.tunnels.servers.Len()+l.markers.Len() > 0, l.peak.bytes >= minReleasedBytes, l.symptoms.clients.Watching():
@@ -202,12 +211,14 @@ func (l *eventLoop) pollTimeout() time.Duration {
 
 func (l *eventLoop) runInbox() {
 	for range len(l.inbox) {
+		l.quiet.end()
 		(<-l.inbox)()
 	}
 }
 
 func (l *eventLoop) updateDirty() {
 	for _, c := range l.dirty {
+		l.quiet.end()
 		c.dirty = false
 		l.update(c)
 	}
@@ -294,8 +305,10 @@ func (l *eventLoop) sweep(ctx context.Context) {
 	if l.now()-l.sweptAt < sweepInterval {
 		return
 	}
+	isQuiet := true
 	for c := range l.conns.All() {
 		l.applyTimeouts(c)
+		isQuiet = isQuiet && c.isQuietSince(l.sweptAt)
 		if c.updatedAt < l.sweptAt && !c.trimmed {
 			c.session.Trim()
 			l.account(c)
@@ -306,7 +319,9 @@ func (l *eventLoop) sweep(ctx context.Context) {
 	l.maintainTunnels(ctx)
 	l.recordSymptoms()
 	l.reportShares()
-	l.sweptAt = l.now()
+	if l.sweptAt = l.now(); isQuiet {
+		l.quiet.summary.Store(new(l.currentSummary()))
+	}
 }
 
 // snapshot returns the loop's statistics. Any goroutine may call it.

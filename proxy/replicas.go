@@ -3,13 +3,16 @@ package proxy
 import (
 	"cmp"
 	"context"
+	"errors"
 	"maps"
 	"math"
+	"os"
 	"slices"
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/client"
 	"github.com/vedette-ha/vedette/internal/info"
+	"github.com/vedette-ha/vedette/internal/tick"
 )
 
 const (
@@ -18,7 +21,7 @@ const (
 	// rejoinDelay is how long a replica that was taken off the read-only port must stay within half the
 	// lag limit before it gets clients again.
 	rejoinDelay = 5 * time.Second
-	// maxSampleInterval is the longest time between two INFO requests to a data server.
+	// maxSampleInterval is the longest time between two INFO requests to a data server, except in a large fleet.
 	maxSampleInterval = 250 * time.Millisecond
 )
 
@@ -211,10 +214,21 @@ func (d *router) sampleServer(ctx context.Context, addr string) {
 		}
 		zone = latest.zone
 		d.call(ctx, func() { d.observeServer(addr, latest) })
-		if !sleep(ctx, retryDelay(err, min(d.opts.MaxLag/10, maxSampleInterval)), nil) {
+		if !s.wait(ctx, d.sampleInterval(err)) {
 			return
 		}
 	}
+}
+
+// sampleInterval returns the time until the next sample, after one that ended with err. A large fleet samples less
+// often, unless only the samples tell the servers' processes apart.
+func (d *router) sampleInterval(err error) time.Duration {
+	limit := d.opts.MaxLag / 10
+	usual := min(limit, maxSampleInterval)
+	if err != nil || slices.ContainsFunc(d.ports, func(p *port) bool { return p.loops[0].shared.NeedsRunID() }) {
+		return retryDelay(err, usual)
+	}
+	return d.opts.fleet.stretch(usual, limit)
 }
 
 // watchProcess notices the restarts of a master that tells sessions no run ID, until ctx is canceled.
@@ -262,6 +276,23 @@ func (s *sampler) info(ctx context.Context) (text string, err error) {
 		text += v.Text()
 	}
 	return text, nil
+}
+
+// wait returns after d, or earlier if the server closes the connection, as it does when it restarts. It returns false
+// if ctx is canceled.
+func (s *sampler) wait(ctx context.Context, d time.Duration) bool {
+	usual := min(d, maxSampleInterval)
+	if !tick.Sleep(ctx, usual, nil) || s.conn == nil || d == usual {
+		return ctx.Err() == nil
+	}
+	nc := s.conn.NetConn()
+	defer context.AfterFunc(ctx, func() { nc.Close() })()
+	now := time.Now()
+	_ = nc.SetReadDeadline(now.Add(tick.Delay(now, d-usual))) // the read reports a closed connection
+	if _, err := nc.Read(make([]byte, 1)); !errors.Is(err, os.ErrDeadlineExceeded) {
+		s.close()
+	}
+	return ctx.Err() == nil
 }
 
 func (s *sampler) close() {

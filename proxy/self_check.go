@@ -38,8 +38,7 @@ func (x *endpoint) checkSelf(ctx context.Context) {
 		if len(o.Bind) > 0 && o.Port != 0 && o.isLocal() {
 			x.ports[0].checkReachable(ctx, recorder)
 		}
-		hasClients := slices.ContainsFunc(x.ports, func(p *port) bool { return p.clients.Load() > 0 })
-		if hasClients && isStarved(func(d time.Duration) { sleep(ctx, d, nil) }) {
+		if slices.ContainsFunc(loopsOf(x.ports), (*eventLoop).hasActiveClients) && isStarved(func(d time.Duration) { sleep(ctx, d, nil) }) {
 			// This class is always a hint, so a busy host does not degrade the deployment.
 			recorder.Record(info.SignalStarved, info.SignalProbe, info.Example{Text: "its timers keep firing at least " + lateAfter.String() + " late"})
 		}

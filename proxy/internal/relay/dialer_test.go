@@ -235,3 +235,14 @@ func TestFlappingLink(t *testing.T) {
 		}
 	})
 }
+
+func TestHesitationLeavesTimeToFindARelay(t *testing.T) {
+	withWorld(t, func(w *world) {
+		w.opts.Hesitation = func() time.Duration { return time.Hour }
+		w.set(master, refuses)
+		start := time.Now()
+		if _, route := w.connect(w.opts.Timeout); route == "" || time.Since(start) < w.opts.Timeout/2 {
+			w.t.Errorf("got the route %q after %v", route, time.Since(start))
+		}
+	})
+}
