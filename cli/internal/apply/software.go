@@ -1,6 +1,7 @@
 package apply
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"debug/buildinfo"
@@ -11,6 +12,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"runtime"
 	"strings"
 
@@ -35,6 +37,11 @@ func withDigest(s plan.Software) (plan.Software, error) {
 
 func platform(system, arch string) string { return strings.TrimPrefix(system+"/"+arch, "linux/") }
 
+// goArch translates an architecture from the name that uname and rpm use.
+func goArch(machine string) string {
+	return cmp.Or(map[string]string{"x86_64": "amd64", "aarch64": "arm64"}[machine], machine)
+}
+
 // RunningSoftware describes this program.
 func RunningSoftware(version string) (plan.Software, error) {
 	path, err := os.Executable()
@@ -52,7 +59,7 @@ func Binary(ctx context.Context, path string) (plan.Software, error) {
 	}
 	build, err := buildinfo.ReadFile(path)
 	if err != nil || build.Path != "github.com/vedette-ha/vedette" {
-		return s, fmt.Errorf("%s is not a Vedette binary; a .deb file belongs under the key package", path)
+		return s, fmt.Errorf("%s is not a Vedette binary; a .deb or .rpm file belongs under the key package", path)
 	}
 	settings := map[string]string{}
 	for _, setting := range build.Settings {
@@ -74,9 +81,38 @@ func Binary(ctx context.Context, path string) (plan.Software, error) {
 	return s, nil
 }
 
-// Package describes a Debian package. On a machine without dpkg, it relies on the file's name.
+// Package describes an RPM if path ends in .rpm, and otherwise a Debian package. On a machine without rpm or dpkg,
+// it relies on the file's name.
 func Package(ctx context.Context, path string) (plan.Software, error) {
-	s, err := withDigest(plan.Software{Path: path, Package: true})
+	if filepath.Ext(path) == ".rpm" {
+		return rpmPackage(ctx, path)
+	}
+	return debianPackage(ctx, path)
+}
+
+// rpmName matches NAME-VERSION-RELEASE.ARCH.rpm. deploy/rpm.sh always sets the same release.
+var rpmName = regexp.MustCompile(`^vedette-([^-]+)-[^-]+\.(\w+)\.rpm$`)
+
+func rpmPackage(ctx context.Context, path string) (plan.Software, error) {
+	s, err := withDigest(plan.Software{Path: path, Format: plan.RPM})
+	if err != nil {
+		return s, err
+	}
+	name, err := service.Run(ctx, "rpm", "--query", "--nosignature", "--nomanifest", "--queryformat", "%{NAME}-%{VERSION}-%{RELEASE}.%{ARCH}.rpm",
+		"--package", fscheck.Abs(path))
+	if errors.Is(err, exec.ErrNotFound) {
+		name, err = filepath.Base(path), nil
+	}
+	parts := rpmName.FindStringSubmatch(name)
+	if err != nil || parts == nil {
+		return s, fmt.Errorf("%s is not an RPM of Vedette, such as vedette-VERSION-1.x86_64.rpm", path)
+	}
+	s.Version, s.Arch = parts[1], goArch(parts[2])
+	return s, nil
+}
+
+func debianPackage(ctx context.Context, path string) (plan.Software, error) {
+	s, err := withDigest(plan.Software{Path: path, Format: plan.Deb})
 	if err != nil {
 		return s, err
 	}

@@ -42,7 +42,7 @@ func (e *executor) host(h deployfile.Host) *host.Host {
 }
 
 func fileOf(s plan.Software) host.Software {
-	return host.Software{Path: s.Path, Digest: s.Digest, Package: s.Package}
+	return host.Software{Path: s.Path, Digest: s.Digest, Format: string(s.Format)}
 }
 
 func (e *executor) Deliver(ctx context.Context, step plan.Step) error {

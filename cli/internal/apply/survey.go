@@ -1,7 +1,6 @@
 package apply
 
 import (
-	"cmp"
 	"context"
 	"crypto/x509"
 	"encoding/base64"
@@ -30,7 +29,7 @@ func (e *executor) survey(ctx context.Context, h deployfile.Host, checks bool) (
 	if i := slices.IndexFunc(e.File.Hosts, func(member deployfile.Host) bool { return member.Name == h.Name }); i >= 0 {
 		args[3] = e.File.DataDirectoryOf(e.File.Hosts[i])
 	}
-	if e.Upgrade && !e.Software.Package {
+	if e.Upgrade && e.Software.Format == "" {
 		args[1] = "digest"
 	}
 	if checks {
@@ -83,7 +82,7 @@ func readFact(s *plan.Survey, id, line string, earliest, latest time.Time) {
 		"copy-digest": &s.CopyDigest, "data-directory": &s.DataDirectory, "data-obstacle": &s.DataObstacle}[key]; text != nil {
 		*text = value
 	}
-	if flag := map[string]*bool{"systemd": &s.Systemd, "dpkg": &s.Dpkg, "configured": &s.Configured, "foreign": &s.Foreign, "data": &s.HasData}[line]; flag != nil {
+	if flag := map[string]*bool{"systemd": &s.Systemd, "configured": &s.Configured, "foreign": &s.Foreign, "data": &s.HasData}[line]; flag != nil {
 		*flag = true
 	}
 	switch key {
@@ -91,10 +90,13 @@ func readFact(s *plan.Survey, id, line string, earliest, latest time.Time) {
 		at := time.Unix(0, info.Int(value, latest.UnixNano()))
 		s.Skew = max(at.Sub(latest), 0) + min(at.Sub(earliest), 0)
 	case "arch":
-		s.Arch = cmp.Or(map[string]string{"x86_64": "amd64", "aarch64": "arm64"}[value], value)
+		s.Arch = goArch(value)
+	case "format":
+		s.Formats = append(s.Formats, plan.PackageFormat(value))
 	case "package":
-		if rest != "config-files" && rest != "not-installed" {
-			s.Package = strings.TrimSuffix(value, " installed") // any other status differs from every version
+		if _, status, _ := strings.Cut(rest, " "); status != "config-files" && status != "not-installed" {
+			s.PackageFormat = plan.PackageFormat(first)
+			s.Package = strings.TrimSuffix(rest, " installed") // after an interrupted installation, it equals no version
 		}
 	case "unit":
 		fields := info.Map(strings.NewReplacer(" ", "\r\n", "=", ":").Replace(rest))

@@ -35,7 +35,7 @@ func (e *executor) trySoftware(ctx context.Context) error {
 		_, tried := e.trials[h.Machine]
 		goesBack := e.Upgrade && h.Configured && plan.IsOlder(e.Software.Version, h.Version)
 		isNeeded := goesBack || e.Software.Foreign
-		fits := h.Arch == e.Software.Arch && (h.Dpkg || !e.Software.Package)
+		fits := h.Arch == e.Software.Arch && h.CanInstall(e.Software.Format)
 		if tried || h.Machine == "" || !isNeeded || !fits {
 			continue
 		}

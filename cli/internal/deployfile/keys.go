@@ -95,7 +95,7 @@ func (p *parser) file() shape {
 		field{"operators", "The age or ssh public keys for which the hosts keep the deployment directory", list(scalar(p.addOperator))},
 		field{"data-directory", "Where the hosts keep their data. Default: " + bundle.ServerDir, dataDirectory(&p.DataDirectory)},
 		field{"binary", "Path of the binary that all hosts must run", text(&p.Binary).then(p.checkSoftware)},
-		field{"package", "Path of the Debian package that all hosts must run", text(&p.Package).then(p.checkSoftware)},
+		field{"package", "Path of the Debian package or RPM that all hosts must run", text(&p.Package).then(p.checkSoftware)},
 		field{"ssh", "Overrides your ssh configuration", record(
 			field{"user", "root, or a user with sudo that needs no password", text(&p.SSH.User).then(func() error { return checkDestination(p.SSH.User) })},
 			field{"port", "The port of sshd", port(&p.SSH.Port, 1)},

@@ -21,11 +21,11 @@ func (h *Host) Survey(ctx context.Context, fact func(line string), args ...strin
 	return h.exec(ctx, nil, fact, script("survey", args...)...)
 }
 
-// Software is a binary or a Debian package on this machine.
+// Software is a binary or a package on this machine.
 type Software struct {
-	Path    string
-	Digest  string // SHA-256 of the file
-	Package bool
+	Path   string
+	Digest string // SHA-256 of the file
+	Format string // "deb" or "rpm", or "" for a binary
 }
 
 // send runs a script whose first arguments describe the software on its input.
@@ -35,7 +35,7 @@ func (h *Host) send(ctx context.Context, s Software, name string, args ...string
 		return nil, err
 	}
 	defer f.Close()
-	return h.collect(ctx, f, script(name, append([]string{strconv.FormatBool(s.Package), s.Digest}, args...)...)...)
+	return h.collect(ctx, f, script(name, append([]string{s.Format, s.Digest}, args...)...)...)
 }
 
 // Trial is what software does on a host.
@@ -53,7 +53,8 @@ func (h *Host) Try(ctx context.Context, s Software, installed string, omitted []
 }
 
 // Deliver replaces the host's binary, which is installed or "", unless one of its processes would then not start.
-// It restarts nothing. With keepOld, a binary that no package owns stays as PATH.old. lockWait limits the wait for dpkg.
+// It restarts nothing. With keepOld, a binary that no package owns stays as PATH.old. lockWait limits the wait for
+// the package manager's lock.
 func (h *Host) Deliver(ctx context.Context, s Software, installed string, keepOld bool, lockWait time.Duration) error {
 	_, err := h.send(ctx, s, "deliver", installed, strconv.FormatBool(keepOld), strconv.Itoa(int(lockWait.Seconds())))
 	return err

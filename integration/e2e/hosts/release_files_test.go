@@ -1,6 +1,7 @@
 package hosts
 
 import (
+	"os"
 	"runtime"
 	"strings"
 	"testing"
@@ -65,7 +66,8 @@ func TestReleaseFiles(t *testing.T) {
 	on(installTarball)
 }
 
-// vedette apply installs a deployment on hosts that have the RPM, and restarts it after an upgrade with rpm.
+// vedette apply installs, upgrades and downgrades the RPM, and refuses to overwrite it. After an upgrade with rpm,
+// it restarts the processes.
 func TestApplyWithTheRPM(t *testing.T) {
 	tier.Need(t, tier.Full)
 	hosts.Need(t)
@@ -73,20 +75,60 @@ func TestApplyWithTheRPM(t *testing.T) {
 	harness.Alone(t)
 	f, all := hosts.New(t), []string{"10.0.0.1", "10.0.0.2", "10.0.0.3"}
 	f.Boot(all...)
+	checkInstalled := func(version string) {
+		f.Run(hosts.OnEach(all, "rpm --query vedette-"+version+"; rpm --verify vedette; test ! -e /usr/local/bin/vedette"))
+	}
 	buildRPM(f, "$SHARE", "1")
-	f.Run(hosts.OnEach(all, rpm+" --upgrade "+f.Share+"/vedette-1-*.rpm"), "vedette init 10.0.0.1 10.0.0.2 10.0.0.3")
-	applied(f, "vedette apply --yes")
+	f.Run("cp $SHARE/vedette-1-*.rpm first.rpm", "vedette init 10.0.0.1 10.0.0.2 10.0.0.3", "echo 'package: first.rpm' >> vedette.yaml")
+	f.Fails("vedette apply --yes", "cannot install the RPM; name a .deb file instead")
+	provideRPMDependencies(f, all)
+	applied(f, "vedette apply --yes", "install the package of Vedette 1")
+	checkInstalled("1")
 
 	f.Run("cp bin/vedette next; echo NEXT >> next; chmod +x next")
 	f.UseBinary(f.Dir + "/next")
 	buildRPM(f, "$SHARE", "2")
-	f.Run(hosts.OnEach(all, rpm+" --upgrade "+f.Share+"/vedette-2-*.rpm"))
+	deb := f.Package()
+	edit(f, "package: first.rpm", "package: "+deb)
+	f.Fails("vedette apply --yes", "runs the RPM, which the Debian package must not overwrite")
+	edit(f, "package: "+deb, "# no package")
+	f.Fails("vedette apply --yes --upgrade", "runs the RPM, which a binary must not overwrite")
+	checkInstalled("1")
+
+	f.Run(hosts.OnEach(all, "rpm --upgrade "+f.Share+"/vedette-2-*.rpm"))
 	f.CheckStarts(1)
 	applied(f, "vedette apply --yes")
 	f.CheckStarts(2)
-	f.Run(hosts.OnEach(all, rpm+" --verify vedette; test ! -e /usr/local/bin/vedette"))
 
-	f.Run(hosts.On("10.0.0.3", rpm+` --erase vedette; test -z "$(pidof vedette)"; test -d /var/lib/vedette/appendonlydir`))
+	edit(f, "# no package", "package: first.rpm")
+	applied(f, "vedette apply --yes", "install the package of Vedette 1, replacing 2")
+	checkInstalled("1")
+
+	f.Run("cp $SHARE/vedette-2-*.rpm second.rpm")
+	edit(f, "first.rpm", "second.rpm")
+	applied(f, "vedette apply --yes", "install the package of Vedette 2, replacing 1")
+	checkInstalled("2")
+	f.CheckStarts(4)
+
+	f.Run(hosts.On("10.0.0.3", `rpm --erase vedette; test -z "$(pidof vedette)"; test -d /var/lib/vedette/appendonlydir`))
+}
+
+// provideRPMDependencies gives Debian hosts an empty package that provides what an RPM-based system would.
+func provideRPMDependencies(f *hosts.Fleet, names []string) {
+	f.T.Helper()
+	const spec = `Name: base
+Version: 1
+Release: 1
+Summary: Dependencies of Vedette
+License: Unspecified
+Provides: coreutils, /bin/sh, /usr/sbin/useradd
+%description
+%files
+`
+	f.Check(os.WriteFile(f.Dir+"/base.spec", []byte(spec), 0o644))
+	f.Run(`rpmbuild -bb --quiet --define "_topdir $PWD/rpmbuild" --define "_dbpath $PWD/rpmbuild/db" --define "_rpmdir $SHARE" ` +
+		`--define "_rpmfilename base.rpm" base.spec`)
+	f.Run(hosts.OnEach(names, "rpm --install "+f.Share+"/base.rpm"))
 }
 
 // buildRPM packages the workstation's binary, without compression.

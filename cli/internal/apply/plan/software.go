@@ -26,8 +26,8 @@ func (p *planner) needsSoftware(on Placement) bool {
 		return false
 	case h.Binary == "" || !p.g.Upgrade:
 		return h.Binary == ""
-	case want.Package:
-		return h.Package != want.Version
+	case want.Format != "":
+		return h.PackageFormat != want.Format || h.Package != want.Version
 	}
 	return h.Digest != want.Digest
 }
@@ -42,10 +42,14 @@ func (p *planner) deliver(step Step) {
 	switch {
 	case want.Arch != h.Arch:
 		p.refuse("%s is an %s host, but %s is for %s; name another binary or package in the file, or install Vedette there yourself", name, h.Arch, want.Path, want.Arch)
-	case want.Package && !h.Dpkg:
-		p.refuse("%s has no dpkg; name a binary in the file instead of the package", name)
-	case !want.Package && h.Package != "":
-		p.refuse("%s runs the Debian package, which a binary must not overwrite; add this to the file: package: PATH.deb", name)
+	case h.PackageFormat != "" && want.Format == "":
+		p.refuse("%s runs %s, which a binary must not overwrite; add this to the file: package: PATH.%s", name, h.PackageFormat.Name(), h.PackageFormat)
+	case h.PackageFormat != "" && want.Format != h.PackageFormat:
+		p.refuse("%s runs %s, which %s must not overwrite; name a .%s file instead", name, h.PackageFormat.Name(), want.Format.Name(), h.PackageFormat)
+	case !h.CanInstall(want.Format) && len(h.Formats) > 0:
+		p.refuse("%s cannot install %s; name a .%s file instead", name, want.Format.Name(), h.Formats[0])
+	case !h.CanInstall(want.Format):
+		p.refuse("%s cannot install %s; name a binary instead", name, want.Format.Name())
 	case IsOlder(want.Version, h.Version) && want.Running:
 		p.refuse("%s runs Vedette %s, which is newer than this one; to downgrade, name the binary in the file", name, h.Version)
 	case h.Rejection != "" && !slices.Contains(p.installed, name) && !p.isOutsider(step.On):
@@ -61,7 +65,7 @@ func (p *planner) deliver(step Step) {
 	}
 	step.Action, p.delivered[h.Machine] = Deliver, true
 	form := "binary"
-	if want.Package {
+	if want.Format != "" {
 		form = "package"
 	}
 	p.add(step, form, want.Version, replacing)

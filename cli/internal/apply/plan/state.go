@@ -35,11 +35,28 @@ type Goal struct {
 	Operator operators.Key // who runs the plan, if the file or the directory has operators
 }
 
-// Software is a binary or a Debian package on the operator's machine.
+// PackageFormat is the file extension of a package, without the dot. It is "" for a bare binary.
+type PackageFormat string
+
+// The formats that apply installs.
+const (
+	Deb PackageFormat = "deb"
+	RPM PackageFormat = "rpm"
+)
+
+// Name returns what messages call Vedette's package of this format.
+func (f PackageFormat) Name() string {
+	if f == RPM {
+		return "the RPM"
+	}
+	return "the Debian package"
+}
+
+// Software is a binary or a package on the operator's machine.
 type Software struct {
 	Path, Version, Arch string
 	Digest              string // SHA-256 of the file
-	Package             bool
+	Format              PackageFormat
 	Foreign             bool // this machine cannot run it, so Version is unknown until a host has
 	Running             bool // it is this program, and not named in the file
 }
@@ -199,10 +216,13 @@ type Host struct {
 type Survey struct {
 	Machine                 string // equal for two names of one machine
 	Arch                    string // as in GOARCH
-	Systemd, Dpkg           bool
+	Systemd                 bool
 	SystemdVersion          int
 	Binary, Version, Digest string // Binary is the path that the units run, or ""
-	Package                 string // version of the Debian package, if Binary is part of it
+
+	Formats       []PackageFormat // that it can install
+	PackageFormat PackageFormat   // of the package that owns Binary, or ""
+	Package       string          // the version of that package
 
 	Bundles    map[Role]Installed // of this deployment
 	Units      map[string]Unit    // by the name of the process; has those that vedette install has written
@@ -223,6 +243,9 @@ type Survey struct {
 	Listening    []int
 	Unreachable  map[string]string // why it cannot connect to a member
 }
+
+// CanInstall reports whether the host has the package manager for a format. A bare binary needs none.
+func (s Survey) CanInstall(f PackageFormat) bool { return f == "" || slices.Contains(s.Formats, f) }
 
 // Installed describes an installed bundle.
 type Installed struct {

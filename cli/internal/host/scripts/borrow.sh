@@ -1,5 +1,5 @@
 # Runs the binary on the input without installing it.
-# Arguments: false; its digest; its arguments.
+# Arguments: ""; its digest; its arguments.
 receive "$1" "$2" "${default_binary%/*}"
 shift 2
 "$candidate" "$@"

@@ -22,7 +22,18 @@ own_mount() {
 # as_service runs a command as the user of the data servers and the sentinel. Root must not follow their links.
 as_service() { (cd / && runuser -u vedette -- "$@"); }
 
-# receive PACKAGE DIGEST DIRECTORY stores its input as $received, and sets $candidate to the binary in it. Both are
+# binary_of FORMAT FILE prints the binary in a package. A minimal RPM-based system may have only one of cpio and tar.
+binary_of() {
+	if [ "$1" = deb ]; then
+		dpkg-deb --fsys-tarfile "$2" | tar -xO ./usr/bin/vedette
+	elif command -v cpio >/dev/null; then
+		rpm2cpio "$2" | cpio --extract --quiet --to-stdout ./usr/bin/vedette
+	else
+		rpm2archive - <"$2" | tar -xzO ./usr/bin/vedette
+	fi
+}
+
+# receive FORMAT DIGEST DIRECTORY stores its input as $received, and sets $candidate to the binary in it. Both are
 # in the directory, which must allow programs, until the script ends.
 receive() {
 	mkdir -p "$3"
@@ -31,9 +42,9 @@ receive() {
 	trap 'exit 1' HUP PIPE TERM
 	cat >"$received"
 	[ "$(sha256sum <"$received")" = "$2  -" ] || fail "the file was damaged in transit"
-	if $1; then
+	if [ "$1" ]; then
 		candidate=$received.binary
-		dpkg-deb --fsys-tarfile "$received" | tar -xO ./usr/bin/vedette >"$candidate"
+		binary_of "$1" "$received" >"$candidate"
 	fi
 	chmod 755 "$candidate"
 }

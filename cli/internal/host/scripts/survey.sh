@@ -12,11 +12,22 @@ read -r name </proc/sys/kernel/hostname
 echo "machine $boot $machine $name"
 echo "arch $(uname -m)"
 [ -d /run/systemd/system ] && echo systemd && systemctl --version | awk 'NR == 1 {print "systemd-version", $2}'
-command -v dpkg >/dev/null && echo dpkg
+command -v dpkg >/dev/null && echo format deb
+# Other systems may have rpm as a tool. Its database is then missing, and a query would create it, or it lacks the
+# packages that the RPM requires.
+rpm_has() { [ -d "$(rpm --eval "%{_dbpath}" 2>/dev/null)" ] && rpm --query --quiet "$@"; }
+rpm_has --whatprovides coreutils && echo format rpm
 
 version() { # BINARY
 	set -- $("$1" version)
 	version=$2
+}
+owner() { # of /usr/bin/vedette
+	if rpm_has vedette; then # after an interrupted upgrade, it has two versions
+		echo package rpm $(rpm --query --queryformat "%{VERSION} " vedette)
+	elif status=$(dpkg-query -Wf '${Version} ${db:Status-Status}' vedette 2>/dev/null); then
+		echo "package deb $status"
+	fi
 }
 for binary in $(grep -Ehos "/usr/(local/)?bin/vedette" /etc/systemd/system/vedette-*.service) /usr/local/bin/vedette /usr/bin/vedette ""; do
 	[ -e "$binary" ] && break
@@ -26,7 +37,7 @@ if [ "$binary" ]; then
 	version "$binary"
 	echo "version $version"
 	[ "$digest" ] && echo "digest $(sha256sum <$binary | cut -d " " -f 1)"
-	same_file $binary /usr/bin/vedette && echo "package $(dpkg-query -Wf '${Version} ${db:Status-Status}' vedette)"
+	same_file $binary /usr/bin/vedette && owner
 fi
 
 unit() { # ROLE UNIT
