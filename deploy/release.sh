@@ -8,6 +8,8 @@ export LC_ALL=C # the order of the checksums
 binary=$(realpath "$1") out=$2
 cd "$(dirname "$0")/.."
 version=$("$binary" version | cut -d ' ' -f 2)
+# Operators write a package's name into vedette.yaml, so it has only the release number.
+release=${version%%+*}
 rm -rf "$out"
 mkdir -p "$out"
 work=$(mktemp -d)
@@ -21,8 +23,8 @@ CGO_ENABLED=0 GOBIN=$work go install -trimpath github.com/CycloneDX/cyclonedx-go
 for arch in amd64 arm64; do
 	GOOS=linux GOARCH=$arch deploy/build.sh "$work/$arch/vedette"
 	deploy/package.sh "$work/$arch/vedette" $arch "$out"
-	ARCH=$arch deploy/deb.sh "$work/$arch/vedette" "$out"
-	ARCH=$arch deploy/rpm.sh "$work/$arch/vedette" "$out"
+	ARCH=$arch deploy/deb.sh "$work/$arch/vedette" "$out" "$release"
+	ARCH=$arch deploy/rpm.sh "$work/$arch/vedette" "$out" "$release"
 	"$work/cyclonedx-gomod" bin -json -noserial -notimestamp -output "$out/vedette-$version-linux-$arch.cdx.json" "$work/$arch/vedette"
 done
 deploy/image-index.sh "$out/vedette-$version.oci.tar" "$out"/*.image.tar.gz

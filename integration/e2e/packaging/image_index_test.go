@@ -108,7 +108,10 @@ func TestLongRelease(t *testing.T) {
 			want = append(want, fmt.Sprintf("vedette-%s-linux-%s.%s: OK", version, arch, kind))
 		}
 	}
-	s.sh("cd out; sha256sum -c SHA256SUMS", append(want, "_amd64.deb: OK", "_arm64.deb: OK", ".x86_64.rpm: OK", ".aarch64.rpm: OK")...)
+	for _, name := range []string{"vedette_%s_amd64.deb", "vedette_%s_arm64.deb", "vedette-%s-1.x86_64.rpm", "vedette-%s-1.aarch64.rpm"} {
+		want = append(want, fmt.Sprintf(name, tag)+": OK")
+	}
+	s.sh("cd out; sha256sum -c SHA256SUMS", want...)
 	s.sh("tar -tf out/*-arm64.tar.gz", "manual/index.html")
 	s.sh("dpkg-deb --contents out/*_arm64.deb", "manual/index.html")
 	s.sh("rpm --dbpath $PWD/db -qlp out/*.aarch64.rpm", "manual/index.html")
