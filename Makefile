@@ -21,7 +21,7 @@ RUNNER = GO='$(GO)' MAKE='$(RUNNER_MAKE)' CGO_ENABLED=0 $(GO) run -pgo=off ./int
 RUNNER_MAKE := $(MAKE)
 RESUME = $(if $(filter-out 0,$(AGAIN)),,-resume -since '$(SINCE)') $(if $(filter-out 0,$(STRICT)),-strict)
 
-.PHONY: build demo test test-packages test-sample test-integration test-e2e test-sim test-long test-all test-report test-hosts hosts test-kubernetes test-crash test-again test-paused chaos nightly check lint-workflows api vulncheck contents bench figures bench-sentinel animation profile fuzz image install site deb rpm release clean help
+.PHONY: build demo test test-packages test-sample test-integration test-e2e test-sim test-long test-all test-report test-hosts hosts test-kubernetes test-crash test-again test-paused chaos nightly check lint-workflows api vulncheck contents bench figures outputs bench-sentinel animation profile fuzz image install site deb rpm release clean help
 
 build: ## build ./vedette, a static binary
 	GO=$(GO) deploy/build.sh vedette
@@ -166,6 +166,9 @@ figures: ## regenerate the published benchmark tables, as root; resumes: SUITES=
 	test -x $(FIGURES_DIR)/vedette || GO=$(GO) deploy/build.sh $(FIGURES_DIR)/vedette
 	$(GO) run ./integration/bench -published -give-up 10s -vedette $(FIGURES_DIR)/vedette -out $(FIGURES_DIR) -write docs/reference/figures.md $(BENCHFLAGS) $(SUITES)
 	$(GO) test ./integration/repository -run Figures -args -rewrite
+
+outputs: ## write the output that tests have recorded into the manual's pages; runs no test
+	@CGO_ENABLED=0 $(GO) run -pgo=off ./integration/internal/outputs -results '$(RESULTS)'
 
 bench-sentinel: build ## compare the cost of monitoring 1, 100 and 1000 masters with Redis Sentinel
 	$(GO) run ./integration/bench -pairs 3 $(BENCHFLAGS) sentinels

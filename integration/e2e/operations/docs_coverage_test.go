@@ -39,8 +39,10 @@ type docBlock struct {
 var commandLine = regexp.MustCompile(`(?m)^(\$ |\./)?(vedette|redis-\w+|sudo|ssh|systemctl|journalctl|curl|apt|docker|kubectl|helm|make|go|` +
 	`SENTINEL|CLUSTER|CONFIG|ACL|NOLOSS) `)
 
+// hasCommands is false for a console block, which is the transcript of a test.
 func (b docBlock) hasCommands() bool {
-	return slices.Contains([]string{"", "sh", "bash", "shell", "console"}, b.language) || b.language == "text" && commandLine.MatchString(b.text)
+	isShell := slices.Contains([]string{"", "sh", "bash", "shell"}, b.language)
+	return isShell || (b.language == "text" && commandLine.MatchString(b.text))
 }
 
 // selector returns the source text by which a test selects b. Untagged blocks are run by section.

@@ -29,6 +29,7 @@ type Fleet struct {
 	// HostMemory is the memory limit, in bytes, of the hosts that boot from now on. 0 means none.
 	HostMemory int64
 
+	test        *testing.T // T outside the steps
 	image       string
 	workstation int // ID of the process that holds its namespaces
 
@@ -44,7 +45,7 @@ func New(t *testing.T) *Fleet {
 	harness.Must(t, err)
 	dir, err := os.MkdirTemp("/var/tmp", "fleet") // a host empties /tmp when it boots
 	harness.Must(t, err)
-	f := &Fleet{T: t, Dir: dir, Share: dir + "/share", image: image, hosts: map[string]*host{}}
+	f := &Fleet{T: t, test: t, Dir: dir, Share: dir + "/share", image: image, hosts: map[string]*host{}}
 	f.startWorkstation()
 	f.writeSize()
 	f.UseBinary(harness.Vedette)
@@ -180,13 +181,14 @@ func (f *Fleet) Run(scripts ...string) (all string) {
 	return all
 }
 
-// Fails runs a script that must fail with all of the wanted texts in its output.
-func (f *Fleet) Fails(script string, want ...string) {
+// Fails runs a script that must fail with all of the wanted texts in its output, and returns that.
+func (f *Fleet) Fails(script string, want ...string) string {
 	f.T.Helper()
 	out, err := f.Try(script)
 	if f.T.Logf("$ %s\n%s", script, out); err == nil || slices.ContainsFunc(want, func(w string) bool { return !strings.Contains(out, w) }) {
 		f.T.Fatalf("got %v, want a failure with %q", err, want)
 	}
+	return out
 }
 
 // AwaitOutput repeats a script until its output, with single spaces between the words, contains want.
