@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/vedette-ha/vedette/integration/internal/harness"
+	"github.com/vedette-ha/vedette/integration/internal/transcript"
 	"github.com/vedette-ha/vedette/integration/internal/workload"
 )
 
@@ -34,9 +35,15 @@ func TestBackupPage(t *testing.T) {
 			}
 		}
 	}
-	run(harness.CodeOf(t, "how-to/backup.md", "Taking a backup", "")...)
+	names := append(s.PageNames("10.0.0"), root, "/var")
+	record := func(name string, blocks ...string) {
+		t.Helper()
+		transcript.Record(t, name, run(transcript.Echo(strings.Join(blocks, ""))), names...)
+	}
+	record("backup-create", harness.CodeOf(t, "how-to/backup.md", "Taking a backup", "")...)
 	master.Do("FLUSHALL")
-	run(harness.CodeOf(t, "how-to/restore.md", "Restore", "")...)
+	master.Do("MSET", "cart:1", "damaged", "cart:2", "damaged")
+	record("restore-all", harness.CodeOf(t, "how-to/restore.md", "Restore", "")...)
 	wantData("Restore", s.Servers...)
 	run(harness.CodeOf(t, "how-to/restore.md", "Formats", "")...)
 	run(harness.CodeOf(t, "how-to/restore.md", "Restoring for a new server", "")...)
@@ -57,8 +64,9 @@ func TestBackupPage(t *testing.T) {
 	want = master.Do("DEBUG", "DIGEST").Text
 	master.Do("FLUSHALL")
 	awaitListed("to undo")
+	record("restore-list", "vedette backup list $BACKUPS\n")
 	recovery := harness.CodeOf(t, "how-to/restore.md", "Point-in-time recovery", "")[0]
-	run(recovery)
+	record("restore-time", recovery, "vedette cli --master mymaster get cart:1\n")
 	wantData("Point-in-time recovery", s.Servers...)
 	master.Do("DEL", "cart:1", "cart:3")
 	master.Do("SET", "cart:2", "overwritten")

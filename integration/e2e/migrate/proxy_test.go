@@ -3,10 +3,13 @@ package migrate_test
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
+	"strings"
 	"testing"
 
 	"github.com/vedette-ha/vedette/integration/internal/harness"
+	"github.com/vedette-ha/vedette/integration/internal/transcript"
 	"github.com/vedette-ha/vedette/internal/testsupport/tier"
 )
 
@@ -30,13 +33,22 @@ func TestLongMigrateBehindProxy(t *testing.T) {
 	proxy := harness.Commands(t, harness.CodeOf(t, "how-to/migrate.md", "Moving into a new deployment", "sh")[1], local...)[0]
 	run, status, cutover, finish := steps[0], steps[1], steps[2], steps[3]
 
+	source.WriteKeys(source.Servers[0], "order")
+	names := slices.Concat(source.PageNames("10.0.9"), target.PageNames("10.0.0"), []string{password, "redis.password"})
+	names = append(names, "127.0.0.1:", "10.0.0.254:") // what remains is the address of migrate run
+	shown := func(command []string, out string) string {
+		return transcript.Of("vedette "+strings.Join(command, " "), out)
+	}
+
 	front := source.AddProxy(proxy[1:]...).Process
 	c, worker := harness.Dial(t, front), harness.Dial(t, front)
 	harness.Equal(t, worker.Do("AUTH", "shop", "sesame").Text, "OK")
 	harness.Equal(t, c.Do("AUTH", "shop", "sesame").Text, "OK")
-	target.StartTool(run...)
+	driver := target.StartTool(run...)
 	awaitReady(target)
-	target.MustTool([]string{"following"}, status...)
+	transcript.Record(t, "migrate-run", shown(run, driver.Out.String()), names...)
+	transcript.Record(t, "migrate-status", shown(status, target.MustTool([]string{"following"}, status...)), names...)
+	var switches []string // the transcripts of the cutover and the rollback
 	n := 0
 	for _, step := range []struct {
 		command []string
@@ -53,11 +65,14 @@ func TestLongMigrateBehindProxy(t *testing.T) {
 		}
 		awaitExit(t, tool, 0, "takes writes")
 		t.Log(tool.Out.String())
+		switches = append(switches, shown(step.command, tool.Out.String()))
 		want(t, masterOf(step.side), "GET n", strconv.Itoa(n))
 	}
 	c.Do("RPUSH", "jobs", "job")
 	job, err := worker.Read()
 	harness.Must(t, err)
 	harness.Equal(t, job.Raw, "*2\r\n$4\r\njobs\r\n$3\r\njob\r\n")
-	target.MustTool([]string{"No migration"}, finish...)
+	finished := shown(finish, target.MustTool([]string{"No migration"}, finish...))
+	transcript.Record(t, "migrate-cutover", switches[0], names...)
+	transcript.Record(t, "migrate-rollback", switches[1]+finished, names...)
 }
