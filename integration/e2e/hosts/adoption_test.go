@@ -8,6 +8,7 @@ import (
 
 	"github.com/vedette-ha/vedette/integration/internal/harness"
 	"github.com/vedette-ha/vedette/integration/internal/hosts"
+	"github.com/vedette-ha/vedette/integration/internal/transcript"
 )
 
 const (
@@ -60,6 +61,34 @@ func newAdoption(t *testing.T, more string) *adoption {
 	f.Run(hosts.OnEach(redisHosts, "systemctl enable --quiet --now redis-sentinel"))
 	a.awaitSettled()
 	return a
+}
+
+// record runs a command on a host, and saves its transcript for the page.
+func (a *adoption) record(name, host, command string) {
+	a.T.Helper()
+	a.save(name, command, a.Run(hosts.On(host, command)))
+}
+
+// recordStatus is like record for vedette status, once that prints all of want.
+func (a *adoption) recordStatus(name, command string, want ...string) {
+	a.T.Helper()
+	var out string
+	a.Eventually(func() error {
+		out, _ = a.Try(hosts.On("10.0.0.1", command))
+		if slices.ContainsFunc(want, func(text string) bool { return !strings.Contains(out, text) }) {
+			return fmt.Errorf("want %q in:\n%s", want, out)
+		}
+		return nil
+	})
+	a.save(name, command, out)
+}
+
+func (a *adoption) save(name, command, out string) {
+	a.T.Helper()
+	if strings.Contains(out, redisPassword) {
+		a.T.Errorf("the transcript %s has the password", name)
+	}
+	a.Record(name, transcript.Of(command, out))
 }
 
 // master returns the master's host, according to the sentinel of a host.
@@ -131,13 +160,16 @@ func (a *adoption) lookAround() {
 			a.T.Errorf("the output lacks %q", want)
 		}
 	}
+	status, _, _ := strings.Cut(a.look, "\n")
+	a.recordStatus("adopt-look", status, "can lose acknowledged writes")
 	a.Fails(hosts.On("10.0.0.3", "vedette failover --here --password-file redis.password"), "use --yes")
 	a.Run(hosts.On("10.0.0.2", "vedette failover --here --password-file redis.password | grep 'nothing to do'"))
 }
 
 func (a *adoption) switchOne() {
 	w := writeThroughSentinels(a.Fleet)
-	a.Run(hosts.On("10.0.0.1", a.switchOver+" --dry-run; [ ! -e /etc/vedette-over-redis ]"), hosts.On("10.0.0.1", a.switchOver))
+	a.Run(hosts.On("10.0.0.1", a.switchOver+" --dry-run; [ ! -e /etc/vedette-over-redis ]"))
+	a.record("adopt-switch", "10.0.0.1", a.switchOver)
 	a.checkSentinel("10.0.0.1", "vedette-sentinel")
 	a.Fails(hosts.On("10.0.0.1", a.protect+" --only server"), "a Redis Sentinel runs at")
 	w.finishUnharmed()
@@ -156,10 +188,10 @@ func (a *adoption) switchAll() {
 }
 
 func (a *adoption) protectAll() {
-	for _, host := range redisHosts {
-		a.Run(hosts.On(host, a.protect))
-	}
-	a.Run(hosts.On("10.0.0.1", a.protect+" | grep -x 'All servers are protected.*'"), hosts.On("app1", a.proxy))
+	a.record("adopt-protect", "10.0.0.1", a.protect)
+	a.Run(hosts.On("10.0.0.2", a.protect), hosts.On("10.0.0.3", a.protect))
+	a.Run(hosts.On("10.0.0.1", a.protect+" | grep -x 'All servers are protected.*'"))
+	a.record("adopt-proxy", "app1", a.proxy)
 	a.stopMaster()
 }
 
@@ -181,6 +213,7 @@ func (a *adoption) awaitSafe() {
 func (a *adoption) enableMode() {
 	a.AwaitOutput(hosts.On("10.0.0.1", a.enable), "OK")
 	a.awaitSafe()
+	a.recordStatus("adopt-status", "sudo vedette status", "3 of 3 up", "leader")
 	a.stopMaster()
 	a.awaitSafe()
 	harness.Equal(a.T, a.loseMaster(writeThroughProxy(a.Fleet)), 0)
@@ -213,7 +246,8 @@ func (a *adoption) unprotectAll() {
 func (a *adoption) giveBackOne() {
 	w, master := writeThroughSentinels(a.Fleet), a.awaitSettled()
 	first := redisHosts[(slices.Index(redisHosts, master)+1)%3]
-	a.Run(hosts.On(first, a.giveBack), hosts.On(first, "grep 'sentinel monitor mymaster "+master+" ' /etc/redis/sentinel.conf"))
+	a.record("adopt-undo", first, a.giveBack)
+	a.Run(hosts.On(first, "grep 'sentinel monitor mymaster "+master+" ' /etc/redis/sentinel.conf"))
 	a.checkSentinel(first, "redis-sentinel")
 	w.finishUnharmed()
 	a.loseMaster(writeThroughSentinels(a.Fleet))

@@ -8,6 +8,7 @@ import (
 
 	"github.com/vedette-ha/vedette/integration/internal/harness"
 	"github.com/vedette-ha/vedette/integration/internal/hosts"
+	"github.com/vedette-ha/vedette/integration/internal/transcript"
 	"github.com/vedette-ha/vedette/internal/testsupport/tier"
 )
 
@@ -27,15 +28,25 @@ func edit(f *hosts.Fleet, old, replacement string) {
 }
 
 // applied runs a script, after which a second run must change nothing, and status must be plainly HEALTHY.
-func applied(f *hosts.Fleet, script string, want ...string) {
+// It returns the script's output.
+func applied(f *hosts.Fleet, script string, want ...string) string {
 	f.T.Helper()
-	converged(f, script, want...)
+	out := converged(f, script, want...)
 	f.AwaitOutput("vedette status > status.txt && head -1 status.txt | grep -v affected | sed 's/^/first: /' || cat status.txt", "first: HEALTHY")
 	f.Run("sed -n '1p; /^[-!]/,$p' status.txt")
+	return out
 }
 
-// converged runs a script, after which a second run must change nothing.
-func converged(f *hosts.Fleet, script string, want ...string) {
+// lastStatus returns the transcript of the status that [applied] has accepted.
+func lastStatus(f *hosts.Fleet) string {
+	f.T.Helper()
+	out, err := os.ReadFile(f.Dir + "/status.txt")
+	f.Check(err)
+	return transcript.Of("vedette status", string(out))
+}
+
+// converged runs a script, after which a second run must change nothing. It returns the script's output.
+func converged(f *hosts.Fleet, script string, want ...string) string {
 	f.T.Helper()
 	out := f.Run(script)
 	for _, text := range want {
@@ -57,6 +68,7 @@ func converged(f *hosts.Fleet, script string, want ...string) {
 	if out, _ := f.Try("vedette apply --json 2>/dev/null"); json.Unmarshal([]byte(out), &second) != nil || !second.OK || second.Changed {
 		f.T.Fatalf("the second run: %s", out)
 	}
+	return out
 }
 
 // installByApply installs the manual's file on empty hosts, through sudo.
@@ -67,7 +79,9 @@ func installByApply(t *testing.T, spare ...string) *hosts.Fleet {
 	f.Run(commands[0])
 	f.Check(os.WriteFile(f.Dir+"/vedette.yaml", []byte(harness.CodeOf(t, "how-to/install.md", "Installation", "yaml")[0]), 0o644))
 	f.Run("cp -a vedette-deploy before; vedette apply --dry-run; diff -r before vedette-deploy; test ! -e hosts/10.0.0.1/usr/local/bin/vedette")
-	applied(f, confirmed(commands[1:]))
+	f.Record("install-apply", applied(f, transcript.Echo(confirmed(commands[1:2]))))
+	f.Record("install-status", lastStatus(f))
+	f.Run(commands[2])
 	f.Run(harness.CodeOf(t, "how-to/install.md", "Connecting applications", "")...)
 	return f
 }
@@ -78,9 +92,14 @@ func TestApply(t *testing.T) {
 	harness.Alone(t)
 	f := installByApply(t, "10.0.0.4")
 	app := f.StartApplication("app1")
+	f.Step("verify the backup", func(_ *testing.T, f *hosts.Fleet) {
+		f.AwaitOutput("vedette backup list mymaster", "Restorable to any time")
+		f.Record("backup-verify", f.Run(transcript.Echo("vedette backup list mymaster\nvedette backup verify mymaster")))
+	})
 	f.Step("replace the master", func(t *testing.T, f *hosts.Fleet) {
 		edit(f, f.Master(), "10.0.0.4")
-		applied(f, "vedette apply --yes", "nothing lost")
+		f.Record("replace-apply", applied(f, transcript.Echo("vedette apply --yes"), "nothing lost"))
+		f.Record("replace-status", lastStatus(f))
 		harness.Equal(t, len(f.Hosts()), 3)
 		f.Fails("vedette apply --yes --file vedette.yaml --dir before", "before is an outdated copy", f.Dir+"/vedette-deploy")
 	})
@@ -93,6 +112,7 @@ func TestApply(t *testing.T) {
 func TestApplySettingsAndCredentials(t *testing.T) {
 	tier.Need(t, tier.Full)
 	hosts.Need(t)
+	harness.Need(t, "openssl")
 	harness.Alone(t)
 	f := installByApply(t)
 	app := f.StartApplication("app1")
@@ -105,16 +125,17 @@ func TestApplySettingsAndCredentials(t *testing.T) {
 	})
 	f.Step("renew", func(t *testing.T, f *hosts.Fleet) {
 		f.Run("cp hosts/app1/etc/vedette-proxy/mymaster/tls/proxy.pem .")
-		applied(f, confirmed(harness.CodeOf(t, "how-to/rotation.md", "Renewing certificates", "")))
+		renew := confirmed(harness.CodeOf(t, "how-to/rotation.md", "Renewing certificates", ""))
+		f.Record("renew-apply", applied(f, transcript.Echo(renew)))
 		f.Fails("cmp proxy.pem hosts/app1/etc/vedette-proxy/mymaster/tls/proxy.pem", "differ")
 	})
 	f.Run("cp -a vedette-deploy old")
 	f.Step("replace the CA", func(t *testing.T, f *hosts.Fleet) {
 		const ping = "/application/profile -e -h 10.0.0.2 -p 6380 ping"
 		commands := harness.CodeOf(t, "how-to/rotation.md", "The CA", "")
-		applied(f, confirmed(commands[:1]))
+		f.Record("rotate-ca", applied(f, transcript.Echo(confirmed(commands[:1]))))
 		f.Run("cp -a vedette-deploy between", "vedette cli --profile old"+ping, "vedette cli --profile between"+ping)
-		applied(f, confirmed(commands[1:]))
+		f.Record("rotate-ca-finish", applied(f, transcript.Echo(confirmed(commands[1:]))))
 		f.Run("vedette cli --profile between" + ping)
 		f.Fails("vedette cli --cacert vedette-deploy/tls/ca.crt --profile old" + ping)
 	})

@@ -12,6 +12,7 @@ import (
 
 	"github.com/vedette-ha/vedette/integration/internal/harness"
 	"github.com/vedette-ha/vedette/integration/internal/hosts"
+	"github.com/vedette-ha/vedette/integration/internal/transcript"
 	"github.com/vedette-ha/vedette/internal/admin"
 	"github.com/vedette-ha/vedette/internal/diagnosis"
 	"github.com/vedette-ha/vedette/internal/reference/placement"
@@ -77,6 +78,25 @@ sets:
 	for _, app := range apps {
 		app.Verify()
 	}
+}
+
+// The example of docs/how-to/capacity.md: four shards spread from three hosts to six.
+func TestCapacityPage(t *testing.T) {
+	tier.Need(t, tier.Full)
+	f := bootSized(t, 2<<30, "hosts: ["+threeHosts+`]
+sentinels: 3
+applications: [app1]
+sets:
+  events: {shards: 4, copies: 3}
+`, "db1", "db2", "db3", "db4", "db5", "db6")
+	data := &dataset{set: hosts.Set{Addr: hosts.LocalProxy, Sharded: true}}
+	f.Check(data.resize(f, 40<<20))
+	edit(f, threeHosts, sixHosts)
+	apply := confirmed([]string{harness.CodeOf(t, "how-to/capacity.md", "Adding hosts", "sh")[0]})
+	f.Record("capacity-apply", converged(f, transcript.Echo(apply), "will be copied between the hosts"))
+	f.Record("capacity-limit", f.Run(transcript.Echo("vedette config get maxmemory --master events")))
+	checkProcesses(f, 2, false, "db4", "db5", "db6")
+	data.check(f)
 }
 
 // Six hosts hold 1.6 times what one of them can, under a cluster client with default settings.

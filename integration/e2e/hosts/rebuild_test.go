@@ -12,6 +12,7 @@ import (
 
 	"github.com/vedette-ha/vedette/integration/internal/harness"
 	"github.com/vedette-ha/vedette/integration/internal/hosts"
+	"github.com/vedette-ha/vedette/integration/internal/transcript"
 	link "github.com/vedette-ha/vedette/internal/client"
 	"github.com/vedette-ha/vedette/internal/testsupport/tier"
 )
@@ -120,7 +121,9 @@ func TestRebuild(t *testing.T) {
 	f.Fails("vedette init --rebuild", "still responds at 10.0.0.3:26379, 10.0.0.3:6379", "Nothing was changed")
 	f.Destroy("10.0.0.3")
 	f.Run("cp -r vedette-deploy/application/tls tls-before", "cp vedette-deploy/bundles/10.0.0.1.tar old.tar")
-	f.Run(strings.Replace(harness.CodeOf(t, "how-to/rebuild.md", "After the loss of all hosts", "")[0], "vedette status", "vedette status || true", 1))
+	rebuild := harness.CodeOf(t, "how-to/rebuild.md", "After the loss of all hosts", "")[0]
+	f.Record("rebuild-hosts", f.Run(transcript.Echo(strings.TrimSuffix(rebuild, "vedette status\n"))))
+	f.Run("vedette status || true")
 	checkChanges(f, location)
 	f.Run("cmp tls-before/ca.crt vedette-deploy/tls/ca.crt; cmp tls-before/client.crt vedette-deploy/application/tls/client.crt")
 	f.Fails("ssh 10.0.0.1 vedette install - < old.tar", "older than the installed")

@@ -6,6 +6,8 @@ import (
 
 	"github.com/vedette-ha/vedette/integration/internal/harness"
 	"github.com/vedette-ha/vedette/integration/internal/hosts"
+	"github.com/vedette-ha/vedette/integration/internal/transcript"
+	"github.com/vedette-ha/vedette/internal/testsupport/tier"
 )
 
 const deploymentOfLatestRelease = `hosts: [db1.example.com, db2.example.com, db3.example.com]
@@ -57,4 +59,36 @@ func TestUpgradeFromLatestRelease(t *testing.T) {
 	clusterApp.Verify()
 	harness.Equal(t, app.Reconnects(), 0)
 	f.Run(isFilled(first, "first"), isFilled(events, "event"))
+}
+
+// The example of docs/how-to/upgrade.md: an upgrade from the latest release, a refused rollback, and a rollback.
+func TestUpgradePage(t *testing.T) {
+	tier.Need(t, tier.Full)
+	hosts.Need(t)
+	old := harness.BuildRelease(t, harness.LatestRelease)
+	harness.Alone(t)
+	f := hosts.New(t)
+	f.UseBinary(old)
+	f.Boot("10.0.0.1", "10.0.0.2", "10.0.0.3", "app1")
+	const file = "hosts: [10.0.0.1, 10.0.0.2, 10.0.0.3]\napplications: [app1]\nssh: {user: deploy}\nsets:\n  mymaster:\n"
+	f.Check(os.WriteFile(f.Dir+"/vedette.yaml", []byte(file), 0o644))
+	set := hosts.Set{Addr: hosts.LocalProxy}
+	f.Run("vedette apply --yes", fill(set, "first"))
+
+	f.UseBinary(harness.Vedette)
+	upgrade := confirmed(harness.CodeOf(t, "how-to/upgrade.md", "Upgrade", ""))
+	f.Record("upgrade-apply", applied(f, transcript.Echo(upgrade)))
+	f.Record("upgrade-verify", converged(f, transcript.Echo("vedette apply --upgrade --dry-run"), "Nothing to change"))
+
+	const newSetting = "mymaster: {settings: {fair-client-limits: yes}}"
+	apply := transcript.Echo("vedette apply --yes")
+	f.Run("ln -s " + old + " vedette-0.3.0")
+	edit(f, "hosts:", "binary: vedette-0.3.0\nhosts:")
+	edit(f, "mymaster:", newSetting)
+	f.Record("rollback-refused", f.Fails(apply, "lacks fair-client-limits", "Nothing was changed"))
+	edit(f, newSetting, "mymaster:")
+	f.Record("rollback-apply", f.Run(apply))
+	converged(f, "vedette apply --dry-run", "Nothing to change")
+	f.CheckRunningBinaries()
+	f.Run("for host in hosts/*; do cmp vedette-0.3.0 $host/usr/local/bin/vedette; done", isFilled(set, "first"))
 }
