@@ -5,7 +5,8 @@
 # host's Docker and containerd. The command writes to $SANDBOX, which is removed afterward.
 #
 # Usage: sandbox.sh COMMAND [ARGUMENT ...]
-# The files in $SANDBOX/logs are copied to $SANDBOX_LOGS, if that is set.
+# The files in $SANDBOX/logs are copied to $SANDBOX_LOGS, if that is set. Likewise, $SANDBOX/outputs is
+# copied into $VEDETTE_TEST_RESULTS.
 set -euo pipefail
 
 # Prints "DIRECTORY TYPE OPTIONS" for each mounted cgroup hierarchy.
@@ -44,6 +45,9 @@ clean_up() {
   if [ -n "${SANDBOX_LOGS:-}" ]; then
     mkdir -p "$SANDBOX_LOGS"
     cp -r "$SANDBOX/logs/." "$SANDBOX_LOGS"
+  fi
+  if [ -n "${VEDETTE_TEST_RESULTS:-}" ] && [ -d "$SANDBOX/outputs" ]; then
+    cp -r "$SANDBOX/outputs" "$VEDETTE_TEST_RESULTS/"
   fi
   rm -rf --one-file-system "$SANDBOX"
 }

@@ -14,6 +14,7 @@ func TestTasksShowTheirOutput(t *testing.T) {
 	for _, task := range []struct{ page, mark string }{
 		{"sentinels-only.md", "adopt-switch"},
 		{"install.md", "install-apply"},
+		{"kubernetes.md", "helm-install"},
 		{"upgrade.md", "upgrade-apply"},
 		{"upgrade.md", "rollback-apply"},
 		{"hosts.md", "replace-apply"},
