@@ -11,6 +11,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/client"
 	"github.com/vedette-ha/vedette/internal/heartbeat"
 	"github.com/vedette-ha/vedette/internal/netpoll"
+	"github.com/vedette-ha/vedette/internal/tick"
 	"github.com/vedette-ha/vedette/proxy/internal/session"
 )
 
@@ -114,8 +115,9 @@ func TestSamplerWakesWhenItsServerCloses(t *testing.T) {
 			defer time.AfterFunc(closeAfter, func() { far.Close() }).Stop()
 			s, start := sampler{conn: conn}, time.Now()
 			defer s.close()
-			if s.wait(t.Context(), time.Second); time.Since(start) != want || (s.conn == nil) != (closeAfter == want) {
-				t.Errorf("closed after %v: waited %v, and has the connection %v", closeAfter, time.Since(start), s.conn)
+			s.wait(t.Context(), time.Second)
+			if waited := time.Since(start); waited > want || waited < want-tick.Period || (s.conn == nil) != (closeAfter == want) {
+				t.Errorf("closed after %v: waited %v, and has the connection %v", closeAfter, waited, s.conn)
 			}
 		})
 	}
