@@ -68,7 +68,8 @@ func TestPostedWorkEndsQuiet(t *testing.T) {
 	if l.quietSummary() != nil {
 		t.Error("the loop is quiet with work in its inbox")
 	}
-	if l.runInbox(); l.quietSummary() != nil {
+	l.runInbox()
+	if l.quietSummary() != nil {
 		t.Error("the loop is quiet before the next sweep")
 	}
 }

@@ -319,7 +319,8 @@ func (l *eventLoop) sweep(ctx context.Context) {
 	l.maintainTunnels(ctx)
 	l.recordSymptoms()
 	l.reportShares()
-	if l.sweptAt = l.now(); isQuiet {
+	l.sweptAt = l.now()
+	if isQuiet {
 		l.quiet.summary.Store(new(l.currentSummary()))
 	}
 }
