@@ -26,7 +26,9 @@ RESUME = $(if $(filter-out 0,$(AGAIN)),,-resume -since '$(SINCE)') $(if $(filter
 build: ## build ./vedette, a static binary
 	GO=$(GO) deploy/build.sh vedette
 
-demo: build ## kill, freeze and move the master of the reference deployment while clients write
+# Without PGO, the build takes half as long, and fills the cache that make test uses.
+demo: ## kill, freeze and move the master of the reference deployment while clients write
+	CGO_ENABLED=0 $(GO) build -pgo=off -ldflags '$(LDFLAGS)' -o vedette .
 	./vedette demo
 
 test: ## run each package's tests and a sample of the integration tests (minutes); lists missing dependencies
