@@ -246,11 +246,13 @@ func (in *proxyInstaller) writeFiles(ctx context.Context) error {
 // installUnit installs the binary, and creates or updates the proxy's unit.
 func (in *proxyInstaller) installUnit(ctx context.Context) error {
 	binary, err := in.ensureBinary(false)
+	updater := in.Options
 	if err == nil && !exists(in.unitPath(in.process())) {
 		err = in.writeUnit(in.process(), func(u *systemd.Unit) { in.adaptUnit(u, binary) })
+		updater.Progress = func(string) {} // the file is reported once
 	}
 	if err == nil {
-		err = in.updateProxyUnit(in.process())
+		err = updater.updateProxyUnit(in.process())
 	}
 	if err != nil {
 		return err
