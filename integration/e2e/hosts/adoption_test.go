@@ -9,6 +9,7 @@ import (
 	"github.com/vedette-ha/vedette/integration/internal/harness"
 	"github.com/vedette-ha/vedette/integration/internal/hosts"
 	"github.com/vedette-ha/vedette/integration/internal/transcript"
+	"github.com/vedette-ha/vedette/internal/testsupport/tier"
 )
 
 const (
@@ -152,6 +153,21 @@ func TestAdoption(t *testing.T) {
 	}
 }
 
+// Without the faults of TestAdoption, the page leads to a status that reports no loss.
+func TestAdoptionPage(t *testing.T) {
+	tier.Need(t, tier.Full)
+	a := newAdoption(t, "")
+	for _, command := range []string{a.switchOver, a.protect} {
+		for _, host := range redisHosts {
+			a.Run(hosts.On(host, command))
+		}
+	}
+	a.Run(hosts.On("app1", a.proxy))
+	a.AwaitOutput(hosts.On("10.0.0.1", a.enable), "OK")
+	a.awaitSafe()
+	a.recordStatus("adopt-status", "sudo vedette status", "mymaster  healthy\n", "3 of 3 up", "leader")
+}
+
 func (a *adoption) lookAround() {
 	// The commands exit with 1 for a warning.
 	out := a.Run(hosts.On("10.0.0.1", strings.ReplaceAll(a.look, "\n", " || [ $? = 1 ]\n")))
@@ -213,7 +229,6 @@ func (a *adoption) awaitSafe() {
 func (a *adoption) enableMode() {
 	a.AwaitOutput(hosts.On("10.0.0.1", a.enable), "OK")
 	a.awaitSafe()
-	a.recordStatus("adopt-status", "sudo vedette status", "3 of 3 up", "leader")
 	a.stopMaster()
 	a.awaitSafe()
 	harness.Equal(a.T, a.loseMaster(writeThroughProxy(a.Fleet)), 0)

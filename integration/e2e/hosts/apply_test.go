@@ -116,7 +116,6 @@ func TestApplySettingsAndCredentials(t *testing.T) {
 	harness.Alone(t)
 	f := installByApply(t)
 	app := f.StartApplication("app1")
-	f.Step("settings and users", applySettings)
 	f.Step("two operators", func(_ *testing.T, f *hosts.Fleet) {
 		f.Fails(`cp -a vedette-deploy copy; vedette apply --yes --renew > first.txt & first=$!; trap 'kill -9 $first' EXIT
 			until grep -q '^\[2/' first.txt; do sleep 0.05; done; kill -STOP $first; cp -a vedette-deploy/. copy
@@ -146,6 +145,7 @@ func TestApplySettingsAndCredentials(t *testing.T) {
 		checkRevoked(f, "server", "6379", "admin replication sentinel local-proxy backup-host")
 		checkRevoked(f, "sentinel", "26379", "admin peer local-proxy backup-host")
 	})
+	f.Step("settings and users", applySettings)
 	app.Verify()
 	harness.Equal(t, app.Reconnects(), 0)
 	f.Step("an application host is down", func(_ *testing.T, f *hosts.Fleet) {
