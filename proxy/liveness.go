@@ -241,9 +241,10 @@ func (l *eventLoop) repeatStuckDial(addr string, patience time.Duration) {
 	waiting := s.dial.waiting
 	s.cancelDial()
 	s.redialed = true
+	l.sampledLog.Warn().Str("server", addr).Msg("Repeating a slow connection attempt to a data server that is reachable: it is busy, or packets were lost")
 	for _, a := range waiting {
 		if a.current() {
-			l.reopen(a.conn)
+			l.reconnect(a.conn)
 		}
 	}
 }
@@ -264,6 +265,10 @@ func (c *conn) reopensCheaply() bool {
 
 func (l *eventLoop) reopen(c *conn) {
 	l.sampledLog.Warn().Str("server", c.addr).Msg("Reopening a silent connection to a data server that is reachable: a firewall may have forgotten it")
+	l.reconnect(c)
+}
+
+func (l *eventLoop) reconnect(c *conn) {
 	c.session.Leave(false)
 	c.server.reset()
 	l.stopDialing(c)
