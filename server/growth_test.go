@@ -11,6 +11,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/vedette-ha/vedette/internal/testsupport/growth"
+	"github.com/vedette-ha/vedette/internal/testsupport/tier"
 	"github.com/vedette-ha/vedette/server/config"
 	"github.com/vedette-ha/vedette/server/internal/disconnect"
 )
@@ -89,6 +90,7 @@ func pairs(n int, command ...string) []string {
 // Cost is linear in the number of clients, keys, subscriptions and so on: no per-item operation scans
 // all items.
 func TestCostGrowsWithTheWork(t *testing.T) {
+	tier.Need(t, tier.CI)
 	for _, test := range []struct {
 		name    string
 		n       int

@@ -16,6 +16,7 @@ import (
 	"github.com/vedette-ha/vedette/cli/internal/operators"
 	"github.com/vedette-ha/vedette/cli/internal/service"
 	"github.com/vedette-ha/vedette/internal/desired"
+	"github.com/vedette-ha/vedette/internal/testsupport/tier"
 )
 
 const (
@@ -106,6 +107,7 @@ func historyScenarios() []scenario {
 
 // After any series of commits, of which some runs were abandoned, the deployment is as if the last had been installed.
 func TestResultDependsOnlyOnTheFile(t *testing.T) {
+	tier.Need(t, tier.CI)
 	choices := map[string][]string{
 		"appendonly": {"no", "yes"}, "save": {`"60 1"`}, "timeout": {"30", "60"}, "maxmemory-policy": {"allkeys-lru"}, "databases": {"8", "32"},
 		"failover-timeout": {"9000"}, "config-get-without-permission": {"deny"},

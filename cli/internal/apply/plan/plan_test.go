@@ -14,6 +14,7 @@ import (
 	"github.com/vedette-ha/vedette/cli/internal/service"
 	"github.com/vedette-ha/vedette/internal/desired"
 	"github.com/vedette-ha/vedette/internal/reference/bundle"
+	"github.com/vedette-ha/vedette/internal/testsupport/tier"
 )
 
 var rewrite = flag.Bool("rewrite", false, "regenerate testdata/plans.txt")
@@ -178,6 +179,7 @@ func TestGoldenPlans(t *testing.T) {
 // Every plan is made from a new observation, so each step boundary is an interruption. This test also stops
 // each procedure at every point within its steps.
 func TestEveryInterruption(t *testing.T) {
+	tier.Need(t, tier.CI)
 	for _, c := range scenarios() {
 		if strings.HasPrefix(c.name, "installed sets") && !strings.HasSuffix(c.name, "a shard") {
 			continue // they are slow, and TestGeneratedLayoutsConverge interrupts them

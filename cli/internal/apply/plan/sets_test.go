@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/vedette-ha/vedette/internal/testsupport/tier"
 )
 
 const layout = `hosts: [db1, db2, db3]
@@ -61,6 +63,7 @@ func generatedSets(t *rapid.T, sharded bool) string {
 // Sets and shards come and go while hosts and versions change. Runs are interrupted, and some are then abandoned
 // for another file.
 func TestGeneratedLayoutsConverge(t *testing.T) {
+	tier.Need(t, tier.CI)
 	rapid.Check(t, func(t *rapid.T) {
 		w, hosts, version := &world{t: t}, []string{"h1", "h2", "h3"}, "0.3.0"
 		sometimes := func() bool { return rapid.IntRange(0, 5).Draw(t, "chance") == 5 }
