@@ -123,3 +123,26 @@ func TestSamplerWakesWhenItsServerCloses(t *testing.T) {
 		})
 	}
 }
+
+// Servers count and throttle failed logins.
+func TestDeniedSamplerBacksOff(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const attempts = 5
+		dials := 0
+		deny := func(context.Context, string, string) (net.Conn, error) {
+			dials++
+			near, far := net.Pipe()
+			go io.Copy(io.Discard, far)
+			go io.WriteString(far, "-WRONGPASS invalid username-password pair\r\n")
+			return near, nil
+		}
+		d := newRouter(&Options{MaxLag: DefaultMaxLag, Timeout: DefaultTimeout, ServerPassword: "old", DialServer: deny}, nil, nil)
+		close(d.stopped) // so it discards the samples
+		ctx, cancel := context.WithTimeout(t.Context(), attempts*deniedInterval-tick.Period)
+		defer cancel()
+		d.sampleServer(ctx, "a:1")
+		if dials != attempts {
+			t.Errorf("got %d logins, want %d", dials, attempts)
+		}
+	})
+}

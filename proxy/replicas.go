@@ -281,14 +281,16 @@ func (s *sampler) info(ctx context.Context) (text string, err error) {
 // wait returns after d, or earlier if the server closes the connection, as it does when it restarts. It returns false
 // if ctx is canceled.
 func (s *sampler) wait(ctx context.Context, d time.Duration) bool {
-	usual := min(d, maxSampleInterval)
-	if !tick.Sleep(ctx, usual, nil) || s.conn == nil || d == usual {
-		return ctx.Err() == nil
+	if s.conn == nil || d <= maxSampleInterval {
+		return tick.Sleep(ctx, d, nil)
+	}
+	if !tick.Sleep(ctx, maxSampleInterval, nil) {
+		return false
 	}
 	nc := s.conn.NetConn()
 	defer context.AfterFunc(ctx, func() { nc.Close() })()
 	now := time.Now()
-	_ = nc.SetReadDeadline(now.Add(tick.Delay(now, d-usual))) // the read reports a closed connection
+	_ = nc.SetReadDeadline(now.Add(tick.Delay(now, d-maxSampleInterval))) // the read reports a closed connection
 	if _, err := nc.Read(make([]byte, 1)); !errors.Is(err, os.ErrDeadlineExceeded) {
 		s.close()
 	}
