@@ -127,6 +127,9 @@ func TestCommonFaultIsOneCard(t *testing.T) {
 		{"Vedette 0.9.0 runs on 10.0.0.3, instead of 0.10.0", "", func(f *topology.Set) {
 			f.Master.Info.Version, f.Replicas[1].Info.Version = "Vedette 0.10.0", "Vedette 0.9.0"
 		}},
+		{"Vedette 0.11.0+20270104.c88f5b14 runs on 10.0.0.3, instead of 0.10.0+20270101.8997e38a", "", func(f *topology.Set) { // a rollback to a package
+			f.Master.Info.Version, f.Replicas[1].Info.Version = "Vedette 0.10.0+20270101.8997e38a", "Vedette 0.11.0+20270104.c88f5b14"
+		}},
 	} {
 		f := applied()
 		c.edit(f)

@@ -70,8 +70,8 @@ func checkVersions(ck *checker) {
 	if wanted == "" {
 		health, advice = Healthy, "Install the same version everywhere, and restart the processes that still run the other."
 	}
-	if hosts[wanted] == nil { // a package may spell it differently
-		wanted = versions[len(versions)-1]
+	if hosts[wanted] == nil { // a package's version lacks the commit
+		wanted = newestBuildOf(wanted, versions)
 	}
 	for _, version := range slices.Compact(versions) {
 		if version != wanted {
@@ -79,6 +79,16 @@ func checkVersions(ck *checker) {
 			ck.report(KindVersion, "", fmt.Sprintf("Vedette %s runs on %s, instead of %s.", version, where, wanted)).advise(advice).Health = health
 		}
 	}
+}
+
+// newestBuildOf returns the last of the sorted versions that has the release number of wanted, or else the last of all.
+func newestBuildOf(wanted string, versions []string) string {
+	for _, version := range slices.Backward(versions) {
+		if release.Compare(version, wanted) == 0 {
+			return version
+		}
+	}
+	return versions[len(versions)-1]
 }
 
 func reportNotEnabled(ck *checker, r *topology.Report, unit string) *Finding {
