@@ -60,3 +60,26 @@ func TestSoftwareMustFitTheHost(t *testing.T) {
 		})
 	}
 }
+
+// No binary may overwrite a package, so an upgrade that also changes the form rules out the usual rollback.
+func TestUpgradeFromBinaryToPackageNotesTheWayBack(t *testing.T) {
+	for _, c := range []struct {
+		installed PackageFormat
+		version   string
+		want      bool
+	}{{"", "0.4.0", true}, {"", "0.3.0", false}, {Deb, "0.4.0", false}} {
+		w := &world{t: t}
+		w.install(example, nil)
+		for _, m := range w.machines {
+			m.Formats = []PackageFormat{Deb}
+			if c.installed != "" {
+				m.PackageFormat, m.Package = c.installed, "0.3.0"
+			}
+		}
+		g := w.goal(fmt.Sprintf("binary: %s\n%s", c.version, example))
+		g.Software.Format = Deb
+		if notes := Make(g, w.observe(g)).Notes; strings.Contains(fmt.Sprint(notes), "rollback then needs Vedette 0.3.0 as a .deb file") != c.want {
+			t.Errorf("%+v: notes %q", c, notes)
+		}
+	}
+}
