@@ -50,7 +50,7 @@ func (r *release) startSidecarPod() {
 	_, section, _ := strings.Cut(string(must(os.ReadFile("../../docs/how-to/kubernetes.md"))), "\n## Proxy sidecar\n")
 	_, manifest, _ := strings.Cut(section, "```yaml\n")
 	manifest, _, _ = strings.Cut(manifest, "```")
-	manifest = strings.NewReplacer("registry.example.com/vedette:1.0", "vedette",
+	manifest = strings.NewReplacer("registry.example.com/vedette:0.4.0", "vedette",
 		"registry.example.com/shop:1.0", "vedette\n      command: [/bin/sh, -c, sleep 86400]").Replace(manifest)
 	_, err := run(manifest, "kubectl", "--namespace", r.name, "apply", "-f", "-")
 	r.ok(err)

@@ -75,7 +75,7 @@ func (s *sandbox) localize(text string, oldnew ...string) string {
 		"redis /vedette", s.name+" /vedette",
 		"redis-data", s.name,
 		"vedette:latest", s.name,
-		"registry.example.com/vedette:1.0", s.name,
+		"registry.example.com/vedette:0.4.0", s.name,
 		"127.0.0.1:6379:", fmt.Sprintf("127.0.0.1:%d:", s.port),
 		"127.0.0.1:8379:", fmt.Sprintf("127.0.0.1:%d:", s.dashboard),
 		"cli -p 6379", fmt.Sprint("cli -p ", s.port),
