@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"runtime"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -17,6 +18,7 @@ import (
 
 	"github.com/vedette-ha/vedette/integration/internal/chaos/sandbox"
 	"github.com/vedette-ha/vedette/internal/platform/child"
+	"github.com/vedette-ha/vedette/internal/resp"
 )
 
 const (
@@ -108,6 +110,9 @@ func runSoak(ctx context.Context, b *bench) error {
 	// Every attempt counts, even if it was aborted: it can have paused the clients.
 	history, err := s.sentinel(ctx, otherHost, "HISTORY", masterName)
 	m["failovers"] = float64(len(history.Array))
+	for _, record := range history.Array {
+		logFailover(record)
+	}
 	m["timeout_errors"], m["timeout_duplicates"] = 0, 0
 	if err := errors.Join(err, s.verify(ctx, a, m)); err != nil {
 		return fmt.Errorf("%w, after %v", err, m)
@@ -118,6 +123,15 @@ func runSoak(ctx context.Context, b *bench) error {
 // logOperation prints a line of the timeline that attributes the clients' timeouts to the stressors.
 func logOperation(name string, began time.Time, took time.Duration, err error) {
 	fmt.Fprintf(os.Stderr, "%s %s took %v, error: %v\n", began.Format("15:04:05.000"), name, took.Round(time.Millisecond), err)
+}
+
+// logFailover prints a record of SENTINEL HISTORY, which has the time and the verdict of a false failover.
+func logFailover(record resp.Value) {
+	var fields []string
+	for pair := range slices.Chunk(record.Array, 2) {
+		fields = append(fields, pair[0].Text()+"="+strconv.Quote(pair[len(pair)-1].Text()))
+	}
+	fmt.Fprintln(os.Stderr, "failover:", strings.Join(fields, " "))
 }
 
 // runLossyLink drops packets between the master's host and a replica's, with the Raft leader on each host in turn.
