@@ -253,15 +253,23 @@ func credentials(c *cli.Context, addrs ...string) (client.Options, error) {
 // credentialsFor is like credentials for one address, which may also be a sentinel's. With strict, even
 // a profile selected with --profile applies only to its own deployment.
 func credentialsFor(c *cli.Context, addr string, strict bool) (client.Options, error) {
-	p, source, err := findProfile(c)
+	s, err := settingsFor(c, addr, strict)
 	if err != nil {
 		return client.Options{}, err
+	}
+	return s.options(s.roleOf(addr))
+}
+
+func settingsFor(c *cli.Context, addr string, strict bool) (*connSettings, error) {
+	p, source, err := findProfile(c)
+	if err != nil {
+		return nil, err
 	}
 	s := &connSettings{c: c, profile: p, direct: true}
 	if source != fromFlag || strict {
 		s.restrictTo([]string{addr})
 	}
-	return s.options(s.roleOf(addr))
+	return s, nil
 }
 
 // roleOf returns the role that the profile gives addr. Otherwise addr is taken for a sentinel if it has

@@ -17,6 +17,7 @@ import (
 
 	"github.com/vedette-ha/vedette/backup"
 	"github.com/vedette-ha/vedette/internal/admin"
+	"github.com/vedette-ha/vedette/internal/client"
 	"github.com/vedette-ha/vedette/internal/resolver"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/internal/text/conf"
@@ -203,7 +204,7 @@ func withSourceSettings(c *cli.Context, use func(*backup.Deployment, *connSettin
 	if err == nil {
 		err = use(src, settings)
 	}
-	if refused := (*resp.Error)(nil); server == "" && errors.As(err, &refused) && (refused.Prefix() == "NOAUTH" || refused.Prefix() == "WRONGPASS") {
+	if server == "" && client.IsLoginError(err) {
 		return fmt.Errorf("%w (pass the data servers' credentials with --data-user and --data-password-file)", err)
 	}
 	return withAuthHint(err)

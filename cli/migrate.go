@@ -9,6 +9,8 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/vedette-ha/vedette/cli/internal/migration"
+	"github.com/vedette-ha/vedette/internal/admin/profile"
+	"github.com/vedette-ha/vedette/internal/client"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/internal/text/plural"
 	"github.com/vedette-ha/vedette/internal/text/screen"
@@ -127,10 +129,11 @@ func migrateCheck(c *cli.Context, std Streams) error {
 		return err
 	}
 	show, end := migrateProgress(c, std)
-	r, err := migration.Check(c.Context, endpoints[0],
+	r, err := checkWithEitherLogin(c, endpoints[0],
 		migration.CheckOptions{Target: target, Sharded: c.Bool("sharded"), Rate: int(c.Uint("rate")), MaxKeys: int64(c.Uint("max-keys")), Progress: show})
 	if end(); err != nil {
-		return err
+		dropHint(c) // a source does not belong in the target's profile
+		return withAuthHint(err)
 	}
 	lines := []string{fmt.Sprintf("%s: %s (%s), to %s", r.Address, r.Server, r.Mode, r.Target)}
 	for _, f := range r.Findings {
@@ -140,6 +143,25 @@ func migrateCheck(c *cli.Context, std Streams) error {
 	lines = append(lines, fmt.Sprintf("%s, %s, %d unchecked; %s scanned.",
 		plural.Count(blockers, "blocker"), plural.Count(r.Count(migration.Warning), "warning"), unchecked, plural.Count(int(r.Keys), "key")))
 	return migrateResult(c, std, r, lines, blockers > 0, unchecked > 0)
+}
+
+// checkWithEitherLogin checks e, which may be a sentinel on an unusual port. If it rejects the data servers' login,
+// the sentinels' login is tried.
+func checkWithEitherLogin(c *cli.Context, e migration.Endpoint, o migration.CheckOptions) (*migration.Report, error) {
+	r, rejected := migration.Check(c.Context, e, o)
+	if !client.IsLoginError(rejected) {
+		return r, rejected
+	}
+	s, err := settingsFor(c, e.Addr, true)
+	if err != nil || s.profile.RoleOf(e.Addr) != profile.Unlisted {
+		return nil, rejected
+	}
+	other, err := s.options(profile.Sentinel)
+	if err != nil || other.Password == "" || (other.Username == e.Client.Username && other.Password == e.Client.Password) {
+		return nil, rejected
+	}
+	e.Client = other
+	return migration.Check(c.Context, e, o)
 }
 
 // migrateResult prints the result, and returns its exit status.

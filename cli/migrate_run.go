@@ -21,7 +21,6 @@ import (
 	"github.com/vedette-ha/vedette/internal/client"
 	"github.com/vedette-ha/vedette/internal/cutover"
 	"github.com/vedette-ha/vedette/internal/desired"
-	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/internal/text/shellquote"
 	"github.com/vedette-ha/vedette/internal/tlsconfig"
 )
@@ -221,7 +220,7 @@ func describeSourceOptions(c *cli.Context) string {
 
 // withTargetAuthHint is withAuthHint for commands that also log in to a source.
 func withTargetAuthHint(err error) error {
-	if reply := new(resp.Error); errors.As(err, &reply) && (reply.Prefix() == "NOAUTH" || reply.Prefix() == "WRONGPASS") {
+	if client.IsLoginError(err) {
 		return fmt.Errorf("the target: %w (--user and --password-file are for the target; the source has --source-user and --source-password-file)", err)
 	}
 	return withAuthHint(err)

@@ -2,6 +2,8 @@ package cli
 
 import (
 	"bytes"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -32,6 +34,34 @@ func TestMigrateExitStatus(t *testing.T) {
 	} {
 		if status, out := vedette(c.line); status != c.status || !strings.Contains(out, c.output) {
 			t.Errorf("%s: status %d, want %d and %q:\n%s", c.line, status, c.status, c.output, out)
+		}
+	}
+}
+
+// An address does not say whether it is a server's or a sentinel's, so the check tries each login that it was given.
+func TestMigrateCheckLogins(t *testing.T) {
+	dir := t.TempDir()
+	for name, text := range map[string]string{"right": "secret", "other": "other", "profile": "server 127.0.0.1:1\npassword-file right\n"} {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	t.Chdir(dir)
+	addr := vedettetest.Start(t, "requirepass secret").Addr()
+	const hint = "(pass credentials with --user and --password-file)"
+	for options, want := range map[string]string{
+		"--password-file right":                            "0 blockers",
+		"--password-file right --data-password-file other": "0 blockers",
+		"--password-file other --data-password-file right": "0 blockers",
+		"--password-file other --data-password-file other": hint,
+		"--profile none":    hint,
+		"--profile profile": hint,
+	} {
+		var out bytes.Buffer
+		Run(t.Context(), strings.Fields("vedette migrate check "+addr+" "+options), Streams{In: strings.NewReader(""), Out: &out, Err: &out})
+		// Adding a source to the target's profile would send it the target's password.
+		if got := out.String(); !strings.Contains(got, want) || strings.Contains(got, "adds it") {
+			t.Errorf("%s: want %q:\n%s", options, want, got)
 		}
 	}
 }

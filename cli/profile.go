@@ -90,6 +90,9 @@ const hintKey = "hint"
 // hintOnFailure makes Run print text if the command fails.
 func hintOnFailure(c *cli.Context, text string) { c.App.Metadata[hintKey] = text }
 
+// dropHint withdraws the text of hintOnFailure.
+func dropHint(c *cli.Context) { delete(c.App.Metadata, hintKey) }
+
 // restrictTo drops the profile unless all of addrs belong to its deployment, so that its credentials
 // are not sent to an unrelated server. A profile without addresses applies everywhere.
 func (s *connSettings) restrictTo(addrs []string) {

@@ -7,6 +7,7 @@ import (
 	"os"
 	"strings"
 
+	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/internal/tlsconfig"
 )
 
@@ -14,6 +15,12 @@ import (
 func IsTLSMismatch(err error) bool {
 	var mismatch tlsconfig.TLSMismatchError
 	return errors.As(err, &mismatch)
+}
+
+// IsLoginError reports whether err means that the server has rejected the credentials, or requires some.
+func IsLoginError(err error) bool {
+	var reply *resp.Error
+	return errors.As(err, &reply) && (reply.Prefix() == "NOAUTH" || reply.Prefix() == "WRONGPASS")
 }
 
 // Reason returns a short description of a connection error, such as "connection refused", without the

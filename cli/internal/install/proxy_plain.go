@@ -72,7 +72,11 @@ func (in *proxyInstaller) planPlain(ctx context.Context, d *admin.Deployment, tl
 	if err != nil {
 		return nil, err
 	}
-	if _, err := d.Data(ctx, addr, "INFO", "server"); err != nil {
+	switch _, err := d.Data(ctx, addr, "INFO", "server"); {
+	case client.IsLoginError(err):
+		return nil, fmt.Errorf("the master %s rejects the login: %s (pass the data servers' credentials with --data-user and --data-password-file)",
+			addr, client.Reason(err))
+	case err != nil:
 		return nil, fmt.Errorf("the master %s does not reply: %s", addr, client.Reason(err))
 	}
 	in.name = cmp.Or(in.ProxyName, in.a.Master)
