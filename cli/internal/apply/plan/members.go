@@ -235,7 +235,7 @@ func (p *planner) stopMember(on, old Placement) {
 		}
 		p.note("%s keeps valid credentials. Erase it, or replace them with --rotate.", on.Name)
 	case p.s.Hosts[on.Name].Err != "":
-		p.note("%s cannot be reached, so nothing is uninstalled there. If it returns, run vedette apply again.", on.Name)
+		p.note("%s cannot be reached, so nothing is uninstalled there. Keep it switched off, or run vedette uninstall on it.", on.Name)
 	}
 }
 

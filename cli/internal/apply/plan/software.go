@@ -56,7 +56,7 @@ func (p *planner) deliver(step Step) {
 		p.refuse("%s would not start with Vedette %s: %s. Stop using that first: see docs/reference/versions.md", name, want.Version, h.Rejection)
 	case IsOlder(want.Version, h.Version) && IsOlder(want.Version, previousRelease):
 		p.note("This is a downgrade by several releases. First stop using what %s lacks: see docs/reference/versions.md.", want.Version)
-	case want.Format != "" && h.PackageFormat == "" && IsOlder(h.Version, want.Version):
+	case want.Format != "" && h.PackageFormat == "" && IsOlder(h.Version, want.Version) && p.isInstalled(step.On):
 		p.note("The package replaces a binary, so a rollback then needs Vedette %s as a .%s file. If you have none, upgrade with a binary first.", h.Version, want.Format)
 	}
 	replacing := ""

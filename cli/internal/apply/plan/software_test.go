@@ -83,3 +83,18 @@ func TestUpgradeFromBinaryToPackageNotesTheWayBack(t *testing.T) {
 		}
 	}
 }
+
+// A host that has only a leftover binary runs nothing that could be rolled back.
+func TestNewHostNeedsNoWayBack(t *testing.T) {
+	w := &world{t: t}
+	g := w.goal("binary: 0.4.0\n" + example)
+	g.Software.Format = Deb
+	s := w.observe(g)
+	for name, h := range s.Hosts {
+		h.Formats, h.Version = []PackageFormat{Deb}, "0.3.0"
+		s.Hosts[name] = h
+	}
+	if p := Make(g, s); p.Next() == nil || strings.Contains(fmt.Sprint(p.Notes), "rollback") {
+		t.Errorf("next step %v, notes %q", p.Next(), p.Notes)
+	}
+}
