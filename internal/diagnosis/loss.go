@@ -47,7 +47,7 @@ func Loss(bytes int64) string {
 func Rollback(outcome, server string) string {
 	switch outcome {
 	case topology.Restored:
-		return "An operator restored older data on " + server
+		return "An operator restored or imported data on " + server
 	case topology.Unparked:
 		return "The server " + server + " started without being parked"
 	case topology.Discarded:

@@ -26,7 +26,7 @@ func TestLossShownInHeadline(t *testing.T) {
 func TestRestartIsNotAFailover(t *testing.T) {
 	for kind, want := range map[string]string{
 		"restarted": "The master a:1 restarted, at least 500 B lost.",
-		"restored":  "An operator restored older data on a:1, at least 500 B lost.",
+		"restored":  "An operator restored or imported data on a:1, at least 500 B lost.",
 	} {
 		f := admin.Failover{Kind: kind, Outcome: kind, Old: "a:1", New: "a:1", Switched: degradedSnapshot().At, Lost: 500}
 		if got := summary(&f); !strings.HasPrefix(got, want) || f.Succeeded() {
@@ -49,7 +49,7 @@ func TestGuardedAndDivergedStates(t *testing.T) {
 
 func TestRestoreDoesNotClaimThatNothingWasLost(t *testing.T) {
 	f := admin.Failover{Kind: "restored", Outcome: "restored", Old: "a:1", New: "a:1", Switched: degradedSnapshot().At}
-	if got, want := summary(&f), "An operator restored older data on a:1, any later writes discarded."; got != want {
+	if got, want := summary(&f), "An operator restored or imported data on a:1, any later writes discarded."; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
