@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"strings"
@@ -148,20 +149,32 @@ func migrateCheck(c *cli.Context, std Streams) error {
 // checkWithEitherLogin checks e, which may be a sentinel on an unusual port. If it rejects the data servers' login,
 // the sentinels' login is tried.
 func checkWithEitherLogin(c *cli.Context, e migration.Endpoint, o migration.CheckOptions) (*migration.Report, error) {
-	r, rejected := migration.Check(c.Context, e, o)
-	if !client.IsLoginError(rejected) {
-		return r, rejected
+	rejected := rejectedLogin(c.Context, e)
+	if rejected == nil {
+		return migration.Check(c.Context, e, o)
 	}
 	s, err := settingsFor(c, e.Addr, true)
 	if err != nil || s.profile.RoleOf(e.Addr) != profile.Unlisted {
 		return nil, rejected
 	}
-	other, err := s.options(profile.Sentinel)
-	if err != nil || other.Password == "" || (other.Username == e.Client.Username && other.Password == e.Client.Password) {
+	if e.Client, err = s.options(profile.Sentinel); err != nil || e.Client.Password == "" || rejectedLogin(c.Context, e) != nil {
 		return nil, rejected
 	}
-	e.Client = other
 	return migration.Check(c.Context, e, o)
+}
+
+// rejectedLogin returns an error only if e rejects its credentials. The check itself reports any other failure.
+func rejectedLogin(ctx context.Context, e migration.Endpoint) error {
+	ctx, cancel := context.WithTimeout(ctx, e.Timeout)
+	defer cancel()
+	conn, err := client.Dial(ctx, "tcp", e.Addr, e.Client)
+	if err == nil {
+		conn.Close()
+	}
+	if client.IsLoginError(err) {
+		return fmt.Errorf("connect to %s: %w", e.Addr, err)
+	}
+	return nil
 }
 
 // migrateResult prints the result, and returns its exit status.

@@ -13,6 +13,7 @@ import (
 
 	"github.com/vedette-ha/vedette/cli/internal/console"
 	"github.com/vedette-ha/vedette/internal/admin"
+	"github.com/vedette-ha/vedette/internal/client"
 	"github.com/vedette-ha/vedette/internal/diagnosis"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/internal/text/screen"
@@ -179,13 +180,11 @@ that may have lost writes. Redis Sentinel keeps no history.
 
 // withAuthHint appends a hint about the credential flags to authentication errors.
 func withAuthHint(err error) error {
-	var refused *resp.Error
-	if !errors.As(err, &refused) {
-		return simplifyTimeout(err)
-	}
-	switch refused.Prefix() {
-	case "NOAUTH", "WRONGPASS":
+	switch {
+	case client.IsLoginError(err):
 		return fmt.Errorf("%w (pass credentials with --user and --password-file)", err)
+	case errors.As(err, new(*resp.Error)):
+		return err
 	}
-	return err
+	return simplifyTimeout(err)
 }

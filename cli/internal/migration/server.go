@@ -42,9 +42,6 @@ func connect(ctx context.Context, e Endpoint) (*server, error) {
 	dialing, cancel := context.WithTimeout(ctx, e.Timeout)
 	defer cancel()
 	conn, err := client.Dial(dialing, "tcp", e.Addr, e.Client)
-	if client.IsLoginError(err) {
-		return nil, fmt.Errorf("connect to %s: %w", e.Addr, err)
-	}
 	if err != nil {
 		return nil, fmt.Errorf("connect to %s: %s", e.Addr, client.Reason(err))
 	}
