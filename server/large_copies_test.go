@@ -4,44 +4,64 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net"
+	"os"
 	"regexp"
 	"runtime"
 	"strings"
 	"testing"
 
 	"github.com/vedette-ha/vedette/server/config"
+	"github.com/vedette-ha/vedette/server/persist/inspect"
 )
 
 // unpreemptibleBytes returns the bytes that the process has allocated so far in blocks of at least size/2,
-// by call stack. It omits the allocators whose callers fill the memory in steps, and its own copy of the profile.
+// by call stack. It omits package rope, which does not zero them, and its own copy of the profile.
 // The memory profile practically never misses a block of several megabytes.
 func unpreemptibleBytes(size int) map[string]int64 {
 	runtime.GC() // publishes the profile
 	n, _ := runtime.MemProfile(nil, true)
 	records := make([]runtime.MemProfileRecord, 2*n)
 	n, _ = runtime.MemProfile(records, true)
-	inSteps := regexp.MustCompile(`/(rope\.\w+|rdb\.grow|lzf\.grow|lua\.\(\*State\)\.newBytes|server\.unpreemptibleBytes)$`)
+	harmless := regexp.MustCompile(`^\s+(\S+/server\.unpreemptibleBytes|(internal/bytealg\.MakeNoZero:\d+\s+)?(strings\.\(\*Builder\)\.[gG]row:\d+\s+)+\S+/rope\.Make):`)
 	byStack := map[string]int64{}
 	for _, r := range records[:n] {
 		if r.AllocObjects == 0 || r.AllocBytes/r.AllocObjects < int64(size/2) {
 			continue
 		}
 		var stack string
-		for frames, more := runtime.CallersFrames(r.Stack()), true; more && strings.Count(stack, "\n") < 4; {
+		for frames, more := runtime.CallersFrames(r.Stack()), true; more && strings.Count(stack, "\n") < 6; {
 			var f runtime.Frame
 			if f, more = frames.Next(); !strings.HasPrefix(f.Function, "runtime.") {
 				stack += fmt.Sprintf("\n\t%s:%d", f.Function, f.Line)
 			}
 		}
-		if allocator, _, _ := strings.Cut(stack, ":"); !inSteps.MatchString(allocator) && !strings.Contains(stack, "keyspace.(*env).large") {
+		if !harmless.MatchString(stack) {
 			byStack[stack] += r.AllocBytes
 		}
 	}
 	return byStack
 }
 
-// The built-in append, slices.Grow and conversions cannot be preempted, and so can stop heartbeats; see
-// package rope. Nothing uses them for a stored value: no command, snapshot, rewrite or full sync.
+// scanAOF reads the AOF like a server's periodic scan of its data files.
+func scanAOF(t *testing.T, cfg *config.Config) {
+	paths, err := inspect.ManifestFiles(cfg.Dir, cfg.AppendDirname, cfg.AppendFilename)
+	if check(t, err); len(paths) == 0 {
+		t.Fatal("there is no AOF")
+	}
+	for _, path := range paths {
+		f, err := os.Open(path)
+		check(t, err)
+		defer f.Close()
+		st, err := f.Stat()
+		check(t, err)
+		if offset, found := inspect.FindCorruption(f, st.Size()); found {
+			t.Fatalf("%s is corrupt at offset %d", path, offset)
+		}
+	}
+}
+
+// The built-in make and append, slices.Grow and conversions can stop heartbeats; see package rope. Nothing uses
+// them for a stored value: no command, snapshot, rewrite, full sync, load or scan of the data files.
 func TestLargeValuesAreCopiedInSteps(t *testing.T) {
 	const size = 6 << 20
 	random := make([]byte, size)
@@ -63,7 +83,8 @@ func TestLargeValuesAreCopiedInSteps(t *testing.T) {
 			}
 			t.Run(c.store, func(t *testing.T) {
 				before := unpreemptibleBytes(size)
-				n := startServer(t, func(c *config.Config) { withAOF(c); c.ReplDisklessSyncDelay = 0 })
+				var cfg config.Config
+				n := startServer(t, func(c *config.Config) { withAOF(c); c.ReplDisklessSyncDelay = 0; cfg = *c })
 				nc, err := net.Dial("tcp", n.addr)
 				check(t, err)
 				defer nc.Close()
@@ -73,10 +94,16 @@ func TestLargeValuesAreCopiedInSteps(t *testing.T) {
 					check(t, err)
 					w.skipReplies()
 				}
+				readAOF := func() {
+					scanAOF(t, &cfg)
+					run("DEBUG LOADAOF")
+				}
 				run(c.store)
+				readAOF()
 				for _, preamble := range []string{"no", "yes"} {
 					run("CONFIG SET aof-use-rdb-preamble " + preamble + ";BGREWRITEAOF")
 					eventually(t, "the rewrite ends", func() bool { return n.info("aof_rewrite_in_progress") == "0" })
+					readAOF()
 				}
 				replica := startServer(t, nil)
 				replica.replicaOf(n)

@@ -97,13 +97,13 @@ func (s *State) Text(text string) Value {
 	return String(text)
 }
 
-// newBytes allocates and accounts for a string of n bytes.
+// newBytes allocates and accounts for a string of n bytes, all of which the caller must write.
 func (s *State) newBytes(n int) []byte {
 	if n > s.limits.String {
 		panic(s.runError("string length overflow"))
 	}
 	s.charge(n + stringBytes)
-	return make([]byte, n)
+	return rope.Make(n)[:n:n]
 }
 
 // NewString returns a copy of b as a Value and counts it against [Limits.Memory].

@@ -7,10 +7,14 @@
 // the built-in copy and append, slices.Grow or a string conversion. A garbage collection that starts meanwhile
 // waits for the copy: it either stops every other goroutine, or spins on a second CPU. Heartbeats can then
 // stop until the copy ends, which takes over a second per 100 MB where page faults are slow.
+//
+// The built-in make has the same effect on a busy host, so use [Make]. It yields while it zeroes, but resumes
+// before the collector, which is waiting for a CPU, has scanned its stack.
 package rope
 
 import (
 	"slices"
+	"strings"
 	"unsafe"
 )
 
@@ -80,16 +84,31 @@ func appendInSteps(dst, src []byte) []byte {
 	return dst[:len(dst)+copyInSteps(dst[len(dst):cap(dst)], src)]
 }
 
-// Make returns an empty slice with capacity for at least n bytes. Like append, it rounds a small capacity up
-// to what the allocator provides.
+// Make returns an empty slice with capacity for at least n bytes, rounded up to what the allocator provides.
+// The memory is not zeroed: the caller must overwrite whatever it extends the slice over.
 func Make(n int) []byte {
-	if n < Large {
-		return slices.Grow([]byte(nil), n)
+	if n == 0 {
+		return nil
 	}
-	return make([]byte, 0, n) // unlike append, make zeroes in preemptible steps
+	var b strings.Builder // the only way to allocate without zeroing
+	b.Grow(n)
+	b.WriteByte(0)
+	return unsafe.Slice(unsafe.StringData(b.String()), b.Cap())[:0]
 }
 
-// Grow is like slices.Grow, but preemptible.
+// Clear is like the built-in clear, but preemptible.
+func Clear(b []byte) {
+	for step := range slices.Chunk(b, Large) {
+		clearStep(step)
+	}
+}
+
+// clearStep is a function of its own for the same reason as copyStep.
+//
+//go:noinline
+func clearStep(b []byte) { clear(b) }
+
+// Grow is like slices.Grow, but preemptible. Like [Make], it may not zero the capacity.
 func Grow(b []byte, n int) []byte {
 	if cap(b)-len(b) >= n {
 		return b
@@ -102,7 +121,15 @@ func grow(b []byte, n int) []byte {
 		return slices.Grow(b, n)
 	}
 	const trailer = 256 // room for what usually follows a large string, such as its CRLF
-	larger := make([]byte, len(b), len(b)+max(n, len(b)/4)+trailer)
+	return GrowExactly(b, max(n, len(b)/4)+trailer)
+}
+
+// GrowExactly is like [Grow], but adds no capacity beyond n more bytes.
+func GrowExactly(b []byte, n int) []byte {
+	if cap(b)-len(b) >= n {
+		return b
+	}
+	larger := Make(len(b) + n)[: len(b) : len(b)+n]
 	Copy(larger, b)
 	return larger
 }

@@ -54,3 +54,23 @@ func TestNextCapacity(t *testing.T) {
 		}
 	}
 }
+
+// Growing keeps the contents and provides the capacity, and clearing stays within its slice, at every size.
+func TestGrowAndClear(t *testing.T) {
+	sizes := []int{0, 1, 100, Large - 1, Large, 2*Large + 1}
+	for _, length := range sizes {
+		for _, more := range sizes {
+			ones := slices.Clip(bytes.Repeat([]byte{1}, length))
+			if got := Grow(ones, more); !bytes.Equal(got, ones) || cap(got) < length+more {
+				t.Errorf("Grow(%d bytes, %d) has other contents, or the capacity %d", length, more, cap(got))
+			}
+			if got := GrowExactly(ones, more); !bytes.Equal(got, ones) || cap(got) != length+more {
+				t.Errorf("GrowExactly(%d bytes, %d) has other contents, or the capacity %d", length, more, cap(got))
+			}
+			b := bytes.Repeat([]byte{1}, length+more)
+			if Clear(b[:length]); bytes.Count(b[:length], []byte{0}) != length || bytes.IndexByte(b[length:], 0) >= 0 {
+				t.Errorf("Clear did not zero exactly the first %d of %d bytes", length, len(b))
+			}
+		}
+	}
+}

@@ -118,7 +118,8 @@ func (ds *dataset) fillValue(c cell, l layout, ct *content, big *bigValue) {
 		return
 	}
 	if big == nil {
-		big = &bigValue{bytes: make([]byte, ct.valueLen())}
+		n := ct.valueLen()
+		big = &bigValue{bytes: rope.Make(n)[:n:n]}
 		ct.writeTo(big.bytes)
 	}
 	if big.object != nil {

@@ -1,12 +1,6 @@
 package keyspace
 
-import (
-	"slices"
-	"strings"
-	"unsafe"
-
-	"github.com/vedette-ha/vedette/internal/rope"
-)
+import "github.com/vedette-ha/vedette/internal/rope"
 
 // OnLarge registers fn to be called before each allocation of n >= [OwnMin] bytes, so that it can free
 // memory first. fn must not modify the Space.
@@ -18,10 +12,7 @@ func (s *Space) Large(n int) []byte { return s.env.large(n) }
 
 func (v *env) large(n int) []byte {
 	v.expectLarge(n)
-	var b strings.Builder // the only way to allocate without zeroing
-	b.Grow(n)
-	b.WriteByte(0)
-	return unsafe.Slice(unsafe.StringData(b.String()), b.Cap())[:0]
+	return rope.Make(n)
 }
 
 func (v *env) expectLarge(n int) {
@@ -41,17 +32,10 @@ func (ds *dataset) resizeLarge(number uint32, n int, tail []byte) {
 	b := rope.Append(ds.env.large(capacity), old[:min(n, len(old))])
 	kept := len(b)
 	b = b[:n]
-	for zeros := range slices.Chunk(b[kept:n-len(tail)], rope.Large) {
-		clearStep(zeros)
-	}
+	rope.Clear(b[kept : n-len(tail)])
 	rope.Copy(b[n-len(tail):], tail)
 	ds.arena.side.setBytes(number, b, false)
 }
-
-// clearStep lets the runtime preempt a long sequence of calls; see package rope.
-//
-//go:noinline
-func clearStep(b []byte) { clear(b) }
 
 // Freeze makes the bytes of a value of at least [OwnMin] bytes immutable, so that they may be retained and
 // read by any goroutine. A later modification of the value copies them first.

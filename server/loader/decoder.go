@@ -13,6 +13,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/encoding/rdb"
 	"github.com/vedette-ha/vedette/internal/lineage"
 	"github.com/vedette-ha/vedette/internal/platform/hugepages"
+	"github.com/vedette-ha/vedette/internal/rope"
 	"github.com/vedette-ha/vedette/server/codec"
 	"github.com/vedette-ha/vedette/server/config"
 	"github.com/vedette-ha/vedette/server/internal/searchaux"
@@ -334,7 +335,7 @@ const delOverhead = 32
 // copy copies p into the batch's buffer, or into a new allocation if it does not fit.
 func (b *batch) copy(p []byte) []byte {
 	if len(b.buf)+len(p) > cap(b.buf) {
-		return append([]byte(nil), p...)
+		return rope.Append(nil, p)
 	}
 	at := len(b.buf)
 	b.buf = append(b.buf, p...)

@@ -5,7 +5,7 @@ import "github.com/vedette-ha/vedette/internal/rope"
 // AppendDecompress decompresses src, which must yield exactly n bytes, and appends the result to dst.
 // On ErrCorrupt it returns dst unchanged. The caller must limit n to at most [MaxRatio] times len(src).
 func AppendDecompress(dst, src []byte, n int) ([]byte, error) {
-	whole := grow(dst, n)[:len(dst)+n]
+	whole := rope.GrowExactly(dst, n)[:len(dst)+n]
 	out, at := whole[len(dst):], 0
 	for i := 0; i < len(src); {
 		ctrl := int(src[i])
@@ -53,13 +53,3 @@ func AppendDecompress(dst, src []byte, n int) ([]byte, error) {
 // wide is how many bytes are copied for any shorter run, which is faster than copying its exact length.
 // Later runs overwrite the excess.
 const wide = 16
-
-// grow returns dst with capacity for n more bytes.
-func grow(dst []byte, n int) []byte {
-	if cap(dst)-len(dst) >= n {
-		return dst
-	}
-	out := make([]byte, len(dst), len(dst)+n)
-	rope.Copy(out, dst)
-	return out
-}

@@ -147,7 +147,7 @@ func (in *input) uint64() uint64 {
 // plus maxPrealloc.
 func (in *input) append(dst []byte, n int) []byte {
 	if in.trustLengths || in.size > 0 && int64(n) <= in.size-in.offset() {
-		dst = grow(dst, n)
+		dst = rope.GrowExactly(dst, n)
 	}
 	for n > 0 && in.err == nil {
 		if in.pos == in.end && n >= inputBuffer {
@@ -165,17 +165,6 @@ func (in *input) append(dst []byte, n int) []byte {
 		n -= step
 	}
 	return dst
-}
-
-// grow ensures capacity for n more bytes. It avoids slices.Grow, which zeroes memory non-preemptibly
-// and so stalls all goroutines if a GC cycle starts during a large allocation.
-func grow(dst []byte, n int) []byte {
-	if cap(dst)-len(dst) >= n {
-		return dst
-	}
-	larger := make([]byte, len(dst), len(dst)+n)
-	rope.Copy(larger, dst)
-	return larger
 }
 
 // readDirect appends the next n bytes to dst, bypassing the read buffer, which must be empty.

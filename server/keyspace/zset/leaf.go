@@ -95,6 +95,7 @@ func (l leaf) search(k *key) int {
 // newLeaf returns an empty leaf with capacity for size bytes.
 func newLeaf(size int, gen uint64) leaf {
 	l := leaf(rope.Make(max(size, leafHead)))[:leafHead]
+	clear(l)
 	le.PutUint64(l, gen)
 	return l
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 
+	"github.com/vedette-ha/vedette/internal/rope"
 	"github.com/vedette-ha/vedette/internal/text/bit"
 )
 
@@ -198,13 +199,14 @@ func (r *Reader) onlyZeros(rest []byte) (bool, error) {
 func (r *Reader) fill(need int) error {
 	have := r.end - r.pos
 	if r.pos > 0 {
-		copy(r.buf, r.buf[r.pos:r.end])
+		rope.Copy(r.buf, r.buf[r.pos:r.end])
 		r.base += int64(r.pos)
 		r.pos, r.end = 0, have
 	}
 	switch {
 	case have == len(r.buf):
-		r.buf = append(r.buf, make([]byte, min(max(need-have, readAhead), max(have, readAhead)))...)
+		more := min(max(need-have, readAhead), max(have, readAhead))
+		r.buf = rope.Grow(r.buf, more)[:have+more]
 	case len(r.buf) > 4*readAhead && need <= readAhead && have <= readAhead:
 		r.buf = append(make([]byte, 0, readAhead), r.buf[:have]...)[:readAhead] // shrink after a huge command
 	}
