@@ -157,8 +157,7 @@ func (r *ring) unshareHead(keep Offset, sink func([]byte)) {
 	if sink != nil {
 		sink(b.bytes[:keep-b.start])
 	}
-	rest := make([]byte, needed)
-	rope.Copy(rest, b.bytes[keep-b.start:])
+	rest := slices.Clip(rope.Append(rope.Make(needed), b.bytes[keep-b.start:]))
 	r.first, r.held = keep, r.held-int64(keep-b.start)
 	b.start, b.bytes = keep, rest
 }

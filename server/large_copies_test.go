@@ -45,7 +45,8 @@ func unpreemptibleBytes(size int) map[string]int64 {
 // scanAOF reads the AOF like a server's periodic scan of its data files.
 func scanAOF(t *testing.T, cfg *config.Config) {
 	paths, err := inspect.ManifestFiles(cfg.Dir, cfg.AppendDirname, cfg.AppendFilename)
-	if check(t, err); len(paths) == 0 {
+	check(t, err)
+	if len(paths) == 0 {
 		t.Fatal("there is no AOF")
 	}
 	for _, path := range paths {

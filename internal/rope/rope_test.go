@@ -68,7 +68,8 @@ func TestGrowAndClear(t *testing.T) {
 				t.Errorf("GrowExactly(%d bytes, %d) has other contents, or the capacity %d", length, more, cap(got))
 			}
 			b := bytes.Repeat([]byte{1}, length+more)
-			if Clear(b[:length]); bytes.Count(b[:length], []byte{0}) != length || bytes.IndexByte(b[length:], 0) >= 0 {
+			Clear(b[:length])
+			if bytes.Count(b[:length], []byte{0}) != length || bytes.IndexByte(b[length:], 0) >= 0 {
 				t.Errorf("Clear did not zero exactly the first %d of %d bytes", length, len(b))
 			}
 		}

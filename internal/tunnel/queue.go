@@ -1,5 +1,7 @@
 package tunnel
 
+import "github.com/vedette-ha/vedette/internal/rope"
+
 // queue is a FIFO queue of bytes. The zero value is empty.
 type queue struct {
 	buf   []byte
@@ -19,7 +21,7 @@ func (q *queue) compact(n int) {
 
 func (q *queue) append(p []byte) {
 	if q.compact(len(p)); len(p) > cap(q.buf)-len(q.buf) { // append would grow by only a quarter
-		q.buf, q.start = append(make([]byte, 0, 2*q.len()+len(p)), q.bytes()...), 0
+		q.buf, q.start = rope.Append(rope.Make(2*q.len()+len(p)), q.bytes()), 0
 	}
 	q.buf = append(q.buf, p...)
 }
