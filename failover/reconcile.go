@@ -91,9 +91,9 @@ func (m *Machine) act(w *watch) {
 func (m *Machine) maintain(w *watch) {
 	w.noLoss.TrackLoneRequest()
 	w.noLoss.TrackActiveSite()
-	// A master that failed during a stall, or that is isolated, may ask to remove the replicas that its
-	// successor needs from the in-sync set.
-	if w.RepliedSinceStall(w.Master) && !w.MayBeIsolated() {
+	// A master that failed during a stall may have asked to remove the replicas that its successor needs from
+	// the in-sync set.
+	if w.RepliedSinceStall(w.Master) {
 		w.noLoss.Reconcile()
 	}
 	w.voters.CheckPermissions()

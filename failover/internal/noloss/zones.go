@@ -31,10 +31,16 @@ func (rc *Reconciler) keepOtherZone(requested []info.Copy) []info.Copy {
 	return set
 }
 
-// proposeInSyncSet proposes the in-sync set that the master requests, as far as the zones and its disk allow.
+// proposeInSyncSet proposes the in-sync set that the master requests, as far as the zones, its disk and its links allow.
 func (rc *Reconciler) proposeInSyncSet(requested []info.Copy, why string) {
 	s, set := rc.Agreed.Safety, rc.keepOtherZone(requested)
-	unchanged := len(set) == len(s.Set) && !slices.ContainsFunc(set, func(c info.Copy) bool { return !slices.Contains(s.Set, c) })
+	addsMember := slices.ContainsFunc(set, func(c info.Copy) bool { return !slices.Contains(s.Set, c) })
+	if !addsMember && rc.MayBeIsolated() {
+		// An isolated master asks to remove the replicas that its successor needs. Nothing else may wait for
+		// the verdict, which never comes if too few replicas could continue without the master.
+		return
+	}
+	unchanged := len(set) == len(s.Set) && !addsMember
 	if len(set) > len(requested) && unchanged || rc.leavesMasterAlone(set) && !rc.mayContinueAlone() {
 		return
 	}
