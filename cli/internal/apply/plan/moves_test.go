@@ -328,3 +328,29 @@ func TestMisspelledZoneGetsNote(t *testing.T) {
 		}
 	}
 }
+
+func TestGrowthWithoutCapacityGetsNote(t *testing.T) {
+	file := func(hosts, shards int) string {
+		names := []string{"db1", "db2", "db3", "db4", "db5", "db6"}[:hosts]
+		return fmt.Sprintf("hosts: [%s]\nsentinels: 3\nbinary: 0.4.0\nsets: {events: {shards: %d, copies: 3}}\n", strings.Join(names, ", "), shards)
+	}
+	for _, tc := range []struct {
+		from, to string
+		want     bool
+	}{
+		{file(3, 2), file(4, 2), true},
+		{file(3, 2), file(5, 2), true},
+		{file(3, 2), file(6, 2), false},
+		{file(3, 2), file(5, 5), false},
+		{file(3, 4), file(4, 4), false},
+		{file(5, 2), file(4, 2), false},
+		{file(3, 2), strings.Replace(file(3, 2), "db2", "db7", 1), false},
+	} {
+		w := &world{t: t}
+		w.install(tc.from, nil)
+		g := w.goal(tc.to)
+		if notes := Make(g, w.observe(g)).Notes; strings.Contains(fmt.Sprint(notes), "limit does not rise") != tc.want {
+			t.Errorf("from\n%sto\n%sthe notes are %q", tc.from, tc.to, notes)
+		}
+	}
+}

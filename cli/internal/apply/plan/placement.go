@@ -142,6 +142,22 @@ func (p *planner) noteIdleHosts() {
 	}
 }
 
+// noteUnevenGrowth names the fullest host if the plan spreads the same servers over more hosts, but takes none from it.
+func (p *planner) noteUnevenGrowth() {
+	var fullest *HostLoad
+	addedHosts, addedServers := 0, 0
+	for n, h := range p.Hosts {
+		addedHosts += bit.Of(h.After.Servers > 0) - bit.Of(h.Before.Servers > 0)
+		addedServers += h.After.Servers - h.Before.Servers
+		if h.roomPerServer() > 0 && (fullest == nil || h.roomPerServer() < fullest.roomPerServer()) {
+			fullest = &p.Hosts[n]
+		}
+	}
+	if addedHosts > 0 && addedServers == 0 && fullest != nil && fullest.After.Servers == fullest.Before.Servers {
+		p.note("%s keeps all its servers, so their limit does not rise. For more capacity, raise shards until the copies divide evenly among the hosts.", fullest.Host)
+	}
+}
+
 // noteLoneZones names a new zone with one host beside larger zones, which is what a misspelled zone looks like.
 func (p *planner) noteLoneZones() {
 	if p.spec.Placement == nil || p.s.Unused() {
@@ -167,6 +183,14 @@ type HostLoad struct {
 	Before Load   `json:"before"`
 	After  Load   `json:"after"`
 	Room   int64  `json:"room_bytes"` // for the data of its servers afterward; 0 if that is unknown
+}
+
+// roomPerServer returns 0 if the host will have no server, or if its room is unknown.
+func (h HostLoad) roomPerServer() int64 {
+	if h.After.Servers == 0 {
+		return 0
+	}
+	return h.Room / int64(h.After.Servers)
 }
 
 // Load is the processes of a host, and the memory of its data.

@@ -159,6 +159,7 @@ func Make(g *Goal, s *State) Plan {
 	p.noteIdleHosts()
 	p.noteLoneZones()
 	p.describeHosts(&goal)
+	p.noteUnevenGrowth()
 	return p.Plan
 }
 

@@ -272,7 +272,11 @@ func (p *planner) form(i bundle.Instance) {
 	}
 	set, _ := p.spec.Set(i.Set)
 	p.add(step, i.Set, host)
-	if p.note("Applications reach %s at 127.0.0.1:%d, with the password in %s/%s.", i.Set, set.Port, p.s.Path, p.spec.PasswordOf(i.Set)); set.Cache {
+	p.note("Applications reach %s at 127.0.0.1:%d, with the password in %s/%s.", i.Set, set.Port, p.s.Path, p.spec.PasswordOf(i.Set))
+	if set.ShardPorts != 0 {
+		p.note("Cluster clients of %s also connect to one local port per shard, from %d up.", i.Set, set.ShardPorts+1)
+	}
+	if set.Cache {
 		p.note("%s is a cache: a failover can lose its latest writes, and a restart of all its servers empties it.", i.Set)
 	}
 }
