@@ -271,6 +271,9 @@ func masterFaults() []faultCase {
 			kind: KindAuthFailures, cause: "The master 10.0.0.1:6379 reports repeated authentication failures from 10.0.0.1", advice: "ACL LOG 1"},
 		{name: "maxmemory above the host's memory", edit: func(f *topology.Set) { f.Master.Info.MemoryMax, f.Master.Info.MemorySystem = 900*mb, 100*mb },
 			kind: KindHostMemoryFull, cause: "The master 10.0.0.1:6379 has a maxmemory of 900 MB, but its host has only 100 MB", advice: "CONFIG SET maxmemory 50mb", hint: true},
+		{name: "maxmemory above the safe share of the host's memory", edit: func(f *topology.Set) {
+			f.Master.Info.MemoryMax, f.Master.Info.MemorySystem, f.Master.Info.ReportsCgroup = 3900*mb, 4096*mb, true
+		}, kind: KindHostMemoryFull, cause: "The master 10.0.0.1:6379 has a maxmemory of 3.8 GB, but its host has 4.0 GB, which leaves room for only", advice: "CONFIG SET maxmemory", hint: true},
 		{name: "auth failures from an unknown source", edit: func(f *topology.Set) { f.Master.Trend.BadLogins = 60 },
 			kind: KindAuthFailures, cause: "The master 10.0.0.1:6379 reports repeated authentication failures: 60", advice: "vedette cli -h 10.0.0.1 -p 6379 ACL LOG 1"},
 		{name: "the only replica cannot authenticate", edit: func(f *topology.Set) {

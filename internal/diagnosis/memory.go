@@ -150,7 +150,11 @@ func (b memoryBudget) check(ck *checker, m *topology.Server, subject string) {
 			return
 		}
 	case i.MemoryMax > small.MemoryLimit(), small.ReportsCgroup && i.MemoryMax > b.safe+b.safe/4:
-		f = ck.report(KindHostMemoryFull, m.Addr, fmt.Sprintf("%s has a maxmemory of %s, but %s has only %s.", subject, human.Size(i.MemoryMax), owner, human.Size(small.MemoryLimit()))).
+		room := "only " + human.Size(small.MemoryLimit())
+		if i.MemoryMax <= small.MemoryLimit() {
+			room = fmt.Sprintf("%s, which leaves room for only %s beside buffers and other processes", human.Size(small.MemoryLimit()), human.Size(b.safe))
+		}
+		f = ck.report(KindHostMemoryFull, m.Addr, fmt.Sprintf("%s has a maxmemory of %s, but %s has %s.", subject, human.Size(i.MemoryMax), owner, room)).
 			impact("Memory can run out before the limit is reached.")
 		f.Health = Healthy
 	case i.MemoryMax == 0 && i.ReportsCgroup && ck.f.Name != "": // without sentinels, vedette check gives this hint
