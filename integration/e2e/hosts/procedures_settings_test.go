@@ -23,10 +23,9 @@ func changeSettingsAndUsers(t *testing.T, f *hosts.Fleet) {
 func rotateApplicationPassword(t *testing.T, f *hosts.Fleet) {
 	steps := harness.CodeOf(t, "how-to/passwords.md", "Password rotation", "")
 	f.Run(steps[0], steps[0]) // a repeated command continues the rotation
-	f.Run(`file=vedette-deploy/application/secrets/server-default.password
-		cp $file old.password; cp new.password $file.new; mv $file.new $file`)
+	f.Run("cp vedette-deploy/application/secrets/server-default.password old.password", steps[1])
 	f.Run("vedette restart --only sentinels --yes") // makes the writer reconnect to a proxy
-	f.Run(steps[1])
+	f.Run(steps[2])
 	f.Fails("REDISCLI_AUTH=$(cat old.password) vedette cli -e -h 10.0.0.2 -p 6379 ping", "WRONGPASS")
 }
 
