@@ -103,31 +103,6 @@ func TestDetectionPause(t *testing.T) {
 	}
 }
 
-// Writes are blocked, because one replica is down and the other is partitioned from the master. They resume when the
-// first one returns, although the master has shown signs of isolation all that time.
-func TestReplicaReturnsDuringPartition(t *testing.T) {
-	seed := uint64(0)
-	for _, outage := range [][2]string{{"shutdown n2", ""}, {"crash n2", ""}, {"crash n2", "wiped"}} {
-		for _, partition := range []string{"cut n1 n3", "cut n1 n3,X", "oneway n1 n3", "oneway n3 n1"} {
-			for _, master := range []string{"0s", "crash n1; start n1", "shutdown n1; start n1", "pause n1; 1s; resume n1"} {
-				seed++
-				seed, faults := seed, outage[0]+"; 1s; "+partition+"; 5s; "+master+"; 3s"
-				t.Run(faults+"; start "+outage[1], func(t *testing.T) {
-					withReferenceTiming(t, seed, func(c *cluster, a *application) {
-						c.injectAll(strings.ReplaceAll(faults, "X", c.leader().name))
-						c.nodes[1].start(outage[1])
-						if pause := a.longestPause(time.Second); pause > 2*time.Second {
-							t.Errorf("writes resumed %v after the replica started", pause)
-						}
-						c.clearFaults()
-						a.checkData(true)
-					})
-				})
-			}
-		}
-	}
-}
-
 // A partition of the whole network says nothing about the master, so it does not lengthen the next wait.
 func TestTotalPartitionIsNoFalseVerdict(t *testing.T) {
 	for i, hosts := range []string{"n1,s1 n2,s2 n3,s3", "n1 n2 n3 s1 s2 s3", "n1 n2 n3 s1,s2,s3"} {

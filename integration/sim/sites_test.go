@@ -21,6 +21,17 @@ type sites struct {
 	east, west []*node
 }
 
+// addNode starts a further replica. zone may be empty.
+func (c *cluster) addNode(zone string) {
+	i := len(c.nodes) + 1
+	n := &node{c: c, name: fmt.Sprint("n", i), zone: zone, host: c.net.Host(fmt.Sprint("10.0.1.", i))}
+	n.dir, n.log.start = filepath.Join(c.nodes[0].dir, "..", n.name), c.start
+	c.must(os.Mkdir(n.dir, 0o755))
+	c.nodes = append(c.nodes, n)
+	n.configure()
+	n.start("")
+}
+
 // addWest adds the second site to a durable replica set in no-loss mode.
 func (c *cluster) addWest() sites {
 	for _, n := range c.nodes {
@@ -28,13 +39,9 @@ func (c *cluster) addWest() sites {
 		c.command(n.addr(), "CONFIG", "SET", "availability-zone", n.zone)
 		c.command(n.addr(), "CONFIG", "REWRITE")
 	}
-	for i := 4; i <= 5; i++ {
-		n := &node{c: c, name: fmt.Sprint("n", i), zone: "west", host: c.net.Host(fmt.Sprint("10.0.1.", i))}
-		n.dir, n.log.start = filepath.Join(c.nodes[0].dir, "..", n.name), c.start
-		c.must(os.Mkdir(n.dir, 0o755))
-		c.nodes, c.standbys = append(c.nodes, n), c.standbys+1
-		n.configure()
-		n.start("")
+	for range 2 {
+		c.standbys++
+		c.addNode("west")
 	}
 	s := sites{c, c.nodes[:3], c.nodes[3:]}
 	c.awaitInSync(5)

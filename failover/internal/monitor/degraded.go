@@ -55,7 +55,7 @@ func (q *linkQuality) isGood(now time.Time) bool {
 // degradedLink is the part of the detection rule that applies to such a link.
 type degradedLink struct{ *ReplicaSet }
 
-// suspect returns the evidence that no in-sync replica receives the stream, if enough replicas to acknowledge
+// suspect returns the evidence that too few in-sync replicas receive the stream, if enough replicas to acknowledge
 // writes have good links. silentWait is the current wait for a silent master, which explains a stall that long.
 func (d degradedLink) suspect(silentWait time.Duration) Suspicion {
 	since, stalled := d.stalledSince()
@@ -81,13 +81,17 @@ func (d degradedLink) suspect(silentWait time.Duration) Suspicion {
 	return Suspicion{topology.VerdictIsolated, since, min(silentWait+2*s.SilentAfter(), s.DownAfter)}
 }
 
-// stalledSince reports whether the rule applies, and since when the links of all in-sync replicas have been stalled.
+// stalledSince reports whether the rule applies, and since when the links of so many in-sync replicas have been
+// stalled that the rest cannot acknowledge a write.
 func (d degradedLink) stalledSince() (since time.Time, stalled bool) {
+	working := 1 // the master
 	for _, n := range d.Servers {
 		switch {
 		case !d.isWitness(n) || n.SDown.Down:
 		case !d.isStalled(n):
-			return since, false
+			if working++; working >= d.Settings().MinCopies() {
+				return since, false
+			}
 		default:
 			since, stalled = clock.Later(since, n.beats.stalledSince()), true
 		}

@@ -34,6 +34,8 @@ type heartbeats struct {
 	link      linkQuality
 	// failingSince is when the server began to report that its writes fail. It is zero if they do not.
 	failingSince time.Time
+	// unreachedSince is when the server began to try in vain to reach a master that has not sent it heartbeats.
+	unreachedSince time.Time
 	// foundSilent is set if the process that sent last was then found silent, and no wider partition
 	// explains that.
 	foundSilent bool
@@ -62,7 +64,10 @@ func (w *Watch) Heartbeat(n *Server, b *info.Beat) (relevant bool) {
 	if !old.subscribed() || w.Now().Sub(old.at) >= w.Settings().SilentAfter() {
 		resumedAt = w.Now()
 	}
-	var failingSince time.Time
+	var unreachedSince, failingSince time.Time
+	if b.RunID == old.last.RunID && b.Master == old.last.Master {
+		unreachedSince = old.unreachedSince
+	}
 	if b.WriteFault != info.WriteOK && b.WriteFault != info.WriteDiskHung {
 		failingSince = cmp.Or(old.failingSince, w.Now())
 	}
@@ -73,6 +78,9 @@ func (w *Watch) Heartbeat(n *Server, b *info.Beat) (relevant bool) {
 		link: old.link, failingSince: failingSince, excusedUntil: w.excusedUntil(n, b)}
 	if !w.isWitness(n) {
 		n.beats.link.outsideAt = w.Now()
+	}
+	if w.triesToReachMaster(n) {
+		n.beats.unreachedSince = cmp.Or(unreachedSince, w.Now())
 	}
 	if b.LinkStall > 0 {
 		w.probeLinks()
@@ -149,6 +157,18 @@ func (rs *ReplicaSet) lostMasterSince(n *Server) time.Time {
 		return resumed.Add(maxBeatRedial)
 	}
 	return lost
+}
+
+// triesToReachMaster reports whether the replica n may replicate from the master, but has neither a link nor heartbeats.
+func (rs *ReplicaSet) triesToReachMaster(n *Server) bool {
+	b := &n.beats.last
+	return !b.MasterBeats && !b.Loading && rs.SameAddr(n.beats.master, rs.Agreed.Addr) && rs.ReplLinkDown(n) && !n.Info.NoLoss.Fenced
+}
+
+// cannotReachMaster reports whether the replica n has tried that for down-after, while this sentinel heard both.
+func (rs *ReplicaSet) cannotReachMaster(n *Server) bool {
+	since := clock.Later(n.beats.unreachedSince, clock.Later(n.beats.resumedAt, rs.Master.beats.resumedAt))
+	return rs.beating(n) && !n.beats.unreachedSince.IsZero() && rs.Now().Sub(since) >= rs.Settings().DownAfter
 }
 
 func (rs *ReplicaSet) listensToMaster(n *Server) bool {

@@ -161,6 +161,8 @@ func (rs *ReplicaSet) isolatedSince() (since time.Time, isolated bool) {
 			lost++
 			since = clock.Later(since, rs.lostMasterSince(n))
 			candidate = candidate || rs.isWitness(n)
+		case rs.cannotReachMaster(n):
+			lost++ // the cause may be its own, such as a wrong password, so it does not count as a candidate
 		default:
 			remaining++
 		}

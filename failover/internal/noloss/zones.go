@@ -22,9 +22,8 @@ func (rc *Reconciler) keepOtherZone(requested []info.Copy) []info.Copy {
 		return requested
 	}
 	set := slices.Clone(requested)
-	for _, c := range rc.Agreed.Safety.Set {
-		listed := slices.ContainsFunc(requested, func(r info.Copy) bool { return r.ID == c.ID || r.Addr == c.Addr })
-		if zone := rc.ZoneOf(c); !listed && (zone == "" || zone != rc.Master.Zone()) {
+	for _, c := range removedMembers(rc.Agreed.Safety.Set, requested) {
+		if zone := rc.ZoneOf(c); zone == "" || zone != rc.Master.Zone() {
 			set = append(set, c)
 		}
 	}
@@ -34,18 +33,26 @@ func (rc *Reconciler) keepOtherZone(requested []info.Copy) []info.Copy {
 // proposeInSyncSet proposes the in-sync set that the master requests, as far as the zones, its disk and its links allow.
 func (rc *Reconciler) proposeInSyncSet(requested []info.Copy, why string) {
 	s, set := rc.Agreed.Safety, rc.keepOtherZone(requested)
-	addsMember := slices.ContainsFunc(set, func(c info.Copy) bool { return !slices.Contains(s.Set, c) })
-	if !addsMember && rc.MayBeIsolated() {
-		// An isolated master asks to remove the replicas that its successor needs. Nothing else may wait for
+	if rc.MayBeIsolated() {
+		// An isolated master asks to remove the replicas that its successor needs. Only removals may wait for
 		// the verdict, which never comes if too few replicas could continue without the master.
-		return
+		if removed := removedMembers(s.Set, set); len(removed) > 0 {
+			set, why = slices.Concat(set, removed), ""
+		}
 	}
-	unchanged := len(set) == len(s.Set) && !addsMember
+	unchanged := len(set) == len(s.Set) && !slices.ContainsFunc(set, func(c info.Copy) bool { return !slices.Contains(s.Set, c) })
 	if len(set) > len(requested) && unchanged || rc.leavesMasterAlone(set) && !rc.mayContinueAlone() {
 		return
 	}
 	oneZone := !s.Kept && rc.Settings().OtherZone && !rc.SpansZones(set)
 	rc.host.Propose(state.ChangeInSyncSet{Name: rc.Name, Term: s.Term, Version: s.Version, Set: set, Why: why, OneZone: oneZone})
+}
+
+// removedMembers returns the members of old that next lacks, even under a new ID or address.
+func removedMembers(old, next []info.Copy) []info.Copy {
+	return slices.DeleteFunc(slices.Clone(old), func(c info.Copy) bool {
+		return slices.ContainsFunc(next, func(n info.Copy) bool { return n.ID == c.ID || n.Addr == c.Addr })
+	})
 }
 
 // zonesNowSuffice reports whether the guarantee was delayed only by no-loss-other-zone, and a changed
