@@ -49,6 +49,10 @@ func sentinelFaults() []faultCase {
 			f.Undecided.Code, f.Quorum = topology.NoMajority, 3
 			markSentinelDown(&f.Sentinels[2], true)
 		}, kind: KindNoMajority, cause: "Sentinels unavailable (1 of 3)", advice: "Start the sentinels"},
+		{name: "Redis Sentinel remembers a migration as a replica", edit: func(f *topology.Set) {
+			f.Replicas[1].Addr = "10.0.0.9:0"
+			markDown(&f.Replicas[1], "refused")
+		}, kind: KindRefused, cause: "The replica 10.0.0.9:0 has no port", advice: "SENTINEL RESET m"},
 		{name: "one sentinel down", edit: func(f *topology.Set) { markSentinelDown(&f.Sentinels[2], true) },
 			kind: KindSentinelRefused, cause: "The sentinel 10.0.0.3:26379 is not running", advice: "SENTINEL RESET m"},
 		{name: "quorum of five with three sentinels", edit: func(f *topology.Set) { f.Quorum, f.Undecided.Code = 5, topology.HighQuorum },

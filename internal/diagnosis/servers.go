@@ -55,6 +55,10 @@ func (ck *checker) checkErrors(s *topology.Server, subject string) *Finding {
 	text := s.Text
 	switch s.Trouble {
 	case "refused":
+		if strings.HasSuffix(s.Addr, ":0") {
+			return ck.report(KindRefused, s.Addr, subject+" has no port, so it is a tool such as vedette migrate run, and not a server.").
+				advise("Once that has ended, send each sentinel SENTINEL RESET " + ck.name() + ", 30 s apart.")
+		}
 		f := ck.report(KindRefused, s.Addr, subject+" is not running: connection refused.").advise("Start it.")
 		return ck.addCountdown(f, s, "unreachable")
 	case "busy":

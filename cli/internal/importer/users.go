@@ -150,12 +150,12 @@ func (b UserBaseline) differences(goal Goal, from, to users) (lines []string) {
 		case u.NoPass && lockedOut:
 			report("needs a password, which its clients must send,", ">PASSWORD")
 		case name == desired.DefaultUser && goal == Cutover && lockedOut && exceeds(v, u):
-			lines = append(lines, "the user default lacks a password on the target, where it has more permissions. Run: "+restrictDefault(u, v)+" '>PASSWORD'")
+			lines = append(lines, "the user default lacks one of its clients' passwords on the target, where it has more permissions. Run: "+restrictDefault(u, v)+" '>PASSWORD'")
 		case name != desired.DefaultUser && known[name] != "" && known[name] != digest(u):
 			report("has outdated permissions", whole...)
 		default:
 			if lockedOut {
-				report("lacks a password", ">PASSWORD")
+				report("lacks one of its clients' passwords", ">PASSWORD")
 			}
 			if len(extraHashes(v, u)) > ownPasswords { // applications that have not moved may depend on it
 				command = "Keep it if any client still uses it. Otherwise " + strings.ToLower(command[:1]) + command[1:]

@@ -193,7 +193,7 @@ func (p *planner) checkHosts() {
 		case on.Role == Member && isNew && h.HasData:
 			p.refuse("%s has files in %s or %s that are not of this deployment; move them away", on.Name, bundle.ServerDir, bundle.SentinelDir)
 		case on.Role == Member && isNew && p.staysOlder(on) && p.spec.Revision == reference.Revision():
-			p.refuse("%s would run Vedette %s, which does not start with the configuration of %s; name a current package or binary in the file", on.Name, p.nextVersion(on), p.g.Version)
+			p.refuse("%s would run Vedette %s, which does not start with the configuration of %s; remove its binary or package, or name a current package or binary in the file", on.Name, p.nextVersion(on), p.g.Version)
 		case on.Role == Proxy && port != 0 && on.Port != 0 && port != on.Port:
 			p.refuse("the proxy of %s has port %d, which applications use; to change it, remove the host, apply, and add it again", on.Name, port)
 		case !p.hadUnit(on):
