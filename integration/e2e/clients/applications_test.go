@@ -42,12 +42,10 @@ func TestLongApplicationsWithScripts(t *testing.T) {
 				skip.Missing(t, app.name)
 			}
 			p := harness.StartVedette(t)
-			ctx, cancel := context.WithTimeout(t.Context(), harness.WaitTimeout)
-			defer cancel()
-			cmd := exec.CommandContext(ctx, app.run[0], append(app.run[1:], strconv.Itoa(p.Port))...)
+			cmd := exec.Command(app.run[0], append(app.run[1:], strconv.Itoa(p.Port))...)
 			cmd.Dir = "testdata/applications"
 			cmd.Env = append(cmd.Environ(), "PYTHONDONTWRITEBYTECODE=1")
-			if out, err := cmd.CombinedOutput(); err != nil {
+			if out, err := harness.Output(t, cmd, harness.WaitTimeout); err != nil {
 				t.Errorf("%v\n%s", err, out)
 			}
 		})

@@ -228,6 +228,7 @@ func Output(t *testing.T, cmd *exec.Cmd, limit time.Duration) (string, error) {
 	t.Helper()
 	var out bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &out, &out
+	cmd.WaitDelay = limit // a child that outlives cmd keeps the output open
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}

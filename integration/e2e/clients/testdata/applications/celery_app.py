@@ -28,5 +28,5 @@ if __name__ == "__main__":
         assert chord(add.s(i, i) for i in range(5))(total.s()).get(timeout=30) == 20
         assert worker.poll() is None, "the worker died"
     finally:
-        worker.terminate()
+        worker.kill()  # a worker that has just finished a task can miss SIGTERM
         worker.wait()
