@@ -3,6 +3,7 @@ package quorum
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"io"
 	"slices"
 	"strings"
@@ -98,6 +99,42 @@ func TestRollingSecretRotation(t *testing.T) {
 			t.Error(s)
 		}
 	})
+}
+
+// Retiring a secret closes every Raft connection. The leader keeps its role, however many it had pooled.
+func TestSecretRotationCausesNoElection(t *testing.T) {
+	for i := range 12 {
+		simulate(t, 3, 2, func(t *testing.T, b *testCluster) {
+			b.setSecret(theSecret, b.nodes...)
+			if prompt := i%2 == 0; prompt {
+				b.formPrompt()
+			} else {
+				b.formAll()
+			}
+			b.eachPair(func(from, to string) { b.net.Delay(from, to, time.Duration(1+i/4)*time.Millisecond, time.Millisecond) })
+			for _, n := range b.nodes {
+				n.disk.SetDelay(5 * time.Millisecond)
+			}
+			leader := b.leader()
+			term := leader.q.Status().Term
+			for j := range 30 { // commits fill the pools
+				if _, err := b.follower().monitor(fmt.Sprint("m", j)); err != nil {
+					t.Fatal(err)
+				}
+			}
+			time.Sleep(time.Duration(i) * 23 * time.Millisecond)
+			for _, n := range b.nodes {
+				if err := n.q.SetSecret(newSecret); err != nil {
+					t.Fatal(err)
+				}
+			}
+			b.await(2*time.Minute, "rotated", func() bool { return secretRequired(b.nodes...) })
+			time.Sleep(5 * time.Second)
+			if st := leader.q.Status(); !st.Leading || st.Term != term {
+				t.Errorf("case %d: the term rose from %d to %d", i, term, st.Term)
+			}
+		})
+	}
 }
 
 // A member whose cluster-secret line is missing or wrong keeps working, because it may be needed for a

@@ -12,8 +12,11 @@ import (
 // wait rpcTimeout on each pooled connection, which exceeds the leader lease. Instead, the leader
 // discards its connections to a follower that accepts a new one while a heartbeat is overdue, and a
 // follower discards its own before an early election.
+//
+// Retiring a cluster-secret closes all connections. The library would find one closed connection per
+// heartbeat, which also exceeds the leader lease, so an RPC on a closed pooled connection is repeated.
 
-// errDiscarded is the error of an RPC whose connection was closed by [peerStream.discard].
+// errDiscarded is the error of an RPC whose connection was closed by [peerStream.discard], or in the pool.
 var errDiscarded = errors.New("the Raft connection was discarded")
 
 // redialingTransport repeats an RPC whose connection was discarded. Raft tolerates duplicate RPCs.

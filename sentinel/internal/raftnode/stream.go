@@ -6,6 +6,7 @@ import (
 	"io"
 	"maps"
 	"net"
+	"os"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -137,8 +138,9 @@ type streamConn struct {
 	openedAt  time.Time
 	discarded atomic.Bool
 
-	mu   sync.Mutex // guards left
-	left int        // bytes that may be read before the next write
+	mu     sync.Mutex // guards the fields below
+	left   int        // bytes that may be read before the next write
+	reused bool       // a write has followed a read
 }
 
 var errRPCTooBig = errors.New("raft message exceeds the limit")
@@ -152,26 +154,34 @@ func (c *streamConn) Read(b []byte) (int, error) {
 		return 0, errRPCTooBig
 	}
 	n, err := c.Conn.Read(b[:min(len(b), left)])
-	err = c.explain(err)
-	if errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) {
+	if !c.discarded.Load() && (errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET)) {
 		signal(c.stream.hangUps)
 	}
 	c.mu.Lock()
 	c.left -= n
 	c.mu.Unlock()
-	return n, err
+	return n, c.explain(err)
 }
 
 func (c *streamConn) Write(b []byte) (int, error) {
 	c.mu.Lock()
+	c.reused = c.reused || c.left < maxRPCBytes
 	c.left = maxRPCBytes
 	c.mu.Unlock()
 	n, err := c.Conn.Write(b)
 	return n, c.explain(err)
 }
 
+// explain returns errDiscarded for an error that a new connection may not have. A pooled connection may have
+// been closed while it was idle, which says nothing about the peer.
 func (c *streamConn) explain(err error) error {
-	if err != nil && c.discarded.Load() {
+	if err == nil {
+		return nil
+	}
+	c.mu.Lock()
+	pooled := c.to != "" && c.reused
+	c.mu.Unlock()
+	if c.discarded.Load() || pooled && !errors.Is(err, os.ErrDeadlineExceeded) {
 		return errDiscarded
 	}
 	return err
