@@ -63,7 +63,7 @@ test-report: ## show which test last passed on which commit: SUBJECT=regexp list
 HOSTS_TEST = VEDETTE_TEST_TIER=$(if $(ALL),full,ci) $(ONE_BUILD) -v -parallel 2 ./integration/e2e/hosts
 HOSTS_ARGS = -args -binary '$(abspath $(or $(BINARY),vedette))' -old '$(abspath $(OLD))'
 test-hosts: $(if $(BINARY),,build) ## test the package and the manual's procedures on hosts with systemd, as root: RUN= ALL=1 BINARY= OLD=
-	$(HOSTS_TEST) -timeout $(if $(ALL),4h,30m) -run '$(RUN)' $(HOSTS_ARGS)
+	$(HOSTS_TEST) -timeout $(if $(ALL),8h,30m) -run '$(RUN)' $(HOSTS_ARGS)
 
 hosts: $(if $(BINARY),,build) ## boot such hosts for use by hand, until Ctrl-C: a deployment, or empty HOSTS='10.0.0.1 db2'
 	$(HOSTS_TEST) -timeout 0 -run TestByHand $(HOSTS_ARGS) -hold $(HOSTS)

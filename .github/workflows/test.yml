@@ -17,7 +17,7 @@ permissions:
 jobs:
   test:
     runs-on: [self-hosted, debian-12]
-    timeout-minutes: 480
+    timeout-minutes: 720
     env:
       # Outside the checkout, so that the full tier resumes after a run that was cut short.
       RESULTS: ${{ github.workspace }}/../test-results

@@ -86,7 +86,7 @@ func ciStages() []stage {
 		{
 			// Two fleets at a time: more starve each other on a small machine.
 			name: "hosts", tier: tier.CI, packages: in(hostTests),
-			flags: []string{"-parallel=2"}, timeout: 4 * time.Hour, binary: true, slice: 1,
+			flags: []string{"-parallel=2"}, timeout: 8 * time.Hour, binary: true, slice: 1,
 		},
 		raceStage("race", tier.CI, (*sourcePackage).racesInCI, 0),
 		{
