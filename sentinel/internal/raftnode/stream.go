@@ -181,7 +181,7 @@ func (c *streamConn) explain(err error) error {
 	c.mu.Lock()
 	pooled := c.to != "" && c.reused
 	c.mu.Unlock()
-	if c.discarded.Load() || pooled && !errors.Is(err, os.ErrDeadlineExceeded) {
+	if c.discarded.Load() || (pooled && !errors.Is(err, os.ErrDeadlineExceeded)) {
 		return errDiscarded
 	}
 	return err
