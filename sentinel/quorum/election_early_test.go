@@ -124,6 +124,41 @@ func TestTransferChecksItsTarget(t *testing.T) {
 	})
 }
 
+// A transfer whose reply is lost causes one election, and its target still knows that it was appointed.
+func TestTransferWhoseReplyIsLost(t *testing.T) {
+	for _, oneWay := range []time.Duration{time.Millisecond, 5 * time.Millisecond, 15 * time.Millisecond} {
+		for _, ledBefore := range []bool{false, true} { // a former leader has pooled connections
+			simulate(t, 3, 2, func(t *testing.T, b *testCluster) {
+				b.formAll()
+				b.eachPair(func(from, to string) { b.net.Delay(from, to, oneWay, oneWay/10) })
+				for _, n := range b.nodes {
+					n.disk.SetDelay(time.Millisecond)
+				}
+				time.Sleep(time.Second)
+				leader, next := b.leader(), b.follower()
+				if ledBefore {
+					check(t, leader.q.HandOver(next.id))
+					time.Sleep(2 * time.Second)
+					leader, next = next, leader
+				}
+				term := leader.q.Status().Term
+				target, _ := next.q.raft.current()
+				go func() { _ = leader.q.HandOver(next.id) }()
+				for deadline := time.Now().Add(time.Second); !target.AppointedIn(term + 1); time.Sleep(oneWay / 10) {
+					if time.Now().After(deadline) {
+						t.Fatal("the transfer did not reach its target")
+					}
+				}
+				leader.host.Reset()
+				time.Sleep(4 * time.Second)
+				if st := next.q.Status(); !st.Appointed || st.Term != term+1 {
+					t.Errorf("delay %v, led before %t: appointed is %t, and the term rose from %d to %d", oneWay, ledBefore, st.Appointed, term, st.Term)
+				}
+			})
+		}
+	}
+}
+
 // A sentinel whose disk hangs still replies to heartbeats. A transfer to it must not hold up proposals either.
 func TestTransferToAHungDisk(t *testing.T) {
 	simulate(t, 3, 2, func(t *testing.T, b *testCluster) {

@@ -19,7 +19,8 @@ import (
 // errDiscarded is the error of an RPC whose connection was closed by [peerStream.discard], or in the pool.
 var errDiscarded = errors.New("the Raft connection was discarded")
 
-// redialingTransport repeats an RPC whose connection was discarded. Raft tolerates duplicate RPCs.
+// redialingTransport repeats an append or a vote request whose connection was discarded. Raft tolerates
+// duplicates of these. TimeoutNow is not repeated, because each one that arrives starts an election.
 type redialingTransport struct{ *raft.NetworkTransport }
 
 // redial repeats rpc until it has used up the discarded connections in the library's pool.
@@ -41,10 +42,6 @@ func (t redialingTransport) RequestPreVote(id raft.ServerID, to raft.ServerAddre
 
 func (t redialingTransport) RequestVote(id raft.ServerID, to raft.ServerAddress, req *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
 	return redial(func() error { return t.NetworkTransport.RequestVote(id, to, req, resp) })
-}
-
-func (t redialingTransport) TimeoutNow(id raft.ServerID, to raft.ServerAddress, req *raft.TimeoutNowRequest, resp *raft.TimeoutNowResponse) error {
-	return redial(func() error { return t.NetworkTransport.TimeoutNow(id, to, req, resp) })
 }
 
 // watchHeartbeat probes a follower on a new connection if the heartbeat that the caller is about to send

@@ -3,6 +3,7 @@ package raftnode
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"maps"
 	"net"
@@ -182,7 +183,7 @@ func (c *streamConn) explain(err error) error {
 	pooled := c.to != "" && c.reused
 	c.mu.Unlock()
 	if c.discarded.Load() || (pooled && !errors.Is(err, os.ErrDeadlineExceeded)) {
-		return errDiscarded
+		return fmt.Errorf("%w: %v", errDiscarded, err)
 	}
 	return err
 }
