@@ -39,6 +39,7 @@ type fakeNode struct {
 	runs           int    // number of starts; part of the run ID
 	master         string // IP of this node's master; empty on a master
 	offset         int64
+	ackBelow       int64 // how far a replica's last ACK is behind its master, down to the 0 of a new link
 	clients        map[*fakeClient]bool
 	unblocks       atomic.Int64 // CLIENT UNBLOCK calls
 	replicaOfCalls []string     // arguments of each SLAVEOF received
@@ -283,7 +284,7 @@ func (n *fakeNode) info() string {
 		for _, r := range n.set.nodes {
 			if r.alive && r.master == n.ip {
 				r.offset = n.offset
-				fmt.Fprintf(&b, "slave%d:ip=%s,port=6379,state=online,offset=%d,lag=0\r\n", i, r.ip, r.offset)
+				fmt.Fprintf(&b, "slave%d:ip=%s,port=6379,state=online,offset=%d,lag=0\r\n", i, r.ip, max(0, r.offset-r.ackBelow))
 				i++
 			}
 		}

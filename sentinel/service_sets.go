@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/failover"
+	"github.com/vedette-ha/vedette/internal/info"
 	"github.com/vedette-ha/vedette/internal/probe"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/internal/topology"
@@ -161,7 +162,7 @@ func (lp *loop) lagOf(master failover.Node, replica failover.Addr) (lag time.Dur
 	if n := lp.links[master]; n != nil {
 		for _, ack := range n.parsedInfo.Acks {
 			if ack.Addr == replica || ack.Addr == lp.m.Shown(replica) {
-				return n.lagAt(ack.Offset), true
+				return n.lagAt(ack.Offset)
 			}
 		}
 	}
@@ -181,12 +182,15 @@ func (n *nodeLinks) lagWhileAbsent(m *failover.Master, r *topology.Server) (lag 
 	return n.offsets.Lag(offset), true
 }
 
-// lagAt returns the lag of a replica at the given offset, as of the master's last INFO.
-func (n *nodeLinks) lagAt(offset int64) time.Duration {
-	if at, ok := n.offsets.Beyond(offset); ok {
-		return max(0, n.infoAt.Sub(at))
+// lagAt returns the lag of a replica that has acknowledged the given offset, as of the master's last INFO.
+func (n *nodeLinks) lagAt(acked int64) (lag time.Duration, known bool) {
+	if _, known := info.Lag(n.parsedInfo.MasterOffset, acked); !known {
+		return 0, false
 	}
-	return 0
+	if at, ok := n.offsets.Beyond(acked); ok {
+		return max(0, n.infoAt.Sub(at)), true
+	}
+	return 0, true
 }
 
 // proxyFault describes the fault of this sentinel's proxy-port for a master, or returns "".
@@ -250,6 +254,8 @@ func (lp *loop) recordLoad(n *nodeLinks) {
 	h.Add(at, overview.Memory, float64(i.Memory))
 	h.AddTraffic(at, &i.Traffic)
 	for _, ack := range i.Acks {
-		h.Add(at, overview.Lag, n.lagAt(ack.Offset).Seconds())
+		if lag, known := n.lagAt(ack.Offset); known {
+			h.Add(at, overview.Lag, lag.Seconds())
+		}
 	}
 }

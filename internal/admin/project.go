@@ -95,12 +95,12 @@ func (m *Master) projectReplica(s *topology.Server, n Node, master *topology.Ser
 	if r.Syncing = connected && !link.Online; link.Online {
 		r.Silent = Span(link.AckAge)
 	}
-	switch {
+	switch unacked, known := info.Lag(m.Offset, link.Offset); {
 	case m.Offset < 0:
 	case n.Answered && n.Offset >= 0:
 		r.Lag = max(0, m.Offset-n.Offset)
-	case connected && link.Offset >= 0:
-		r.Lag = max(0, m.Offset-link.Offset)
+	case connected && known:
+		r.Lag = unacked
 	}
 	return r
 }

@@ -305,7 +305,7 @@ func (ck *checker) rolesOnHost(host string) (sentinel, server bool) {
 func (ck *checker) checkReplication(s *topology.Server, subject string) {
 	m := &ck.f.Master
 	link, listed := m.Info.ReplicaLinks[s.Addr]
-	lag := m.Info.MasterOffset - link.Offset
+	lag, _ := info.Lag(m.Info.MasterOffset, link.Offset)
 	switch {
 	case s.Parked(): // by a running failover
 	case s.MovedTo != "":

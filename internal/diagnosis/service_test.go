@@ -44,8 +44,11 @@ func serviceFaults() []faultCase {
 
 func TestBusyDeploymentIsHealthy(t *testing.T) {
 	f := healthyFacts()
-	f.Master.Info.MasterOffset = 60 << 20 // a second of writes, which the replica has yet to acknowledge
-	f.Master.Info.ReplicaLinks = map[string]info.ReplicaLink{f.Replicas[0].Addr: {Online: true}}
+	f.Master.Info.MasterOffset = 61 << 20
+	f.Master.Info.ReplicaLinks = map[string]info.ReplicaLink{
+		f.Replicas[0].Addr: {Online: true, Offset: 1 << 20}, // it has yet to acknowledge a second of writes
+		f.Replicas[1].Addr: {Online: true},                  // it has just connected
+	}
 	f.Replicas[0].Lag, f.Replicas[0].LagKnown = time.Second, true
 	f.Master.Info.Stalls, f.Master.Info.DiskPending = Delays{Count: 1, Longest: 3 * time.Second}, 2*time.Second
 	f.Replicas[1].Info.Stalls = Delays{Count: 50, Mean: 150 * time.Millisecond, Cause: info.StallCPU, Sustained: true}

@@ -235,6 +235,15 @@ type Ack struct {
 	Offset int64
 }
 
+// Lag returns how many bytes of its master's stream a replica has not acknowledged. That is unknown until its first
+// acknowledgment, up to a second after it has connected: meanwhile the master lists it as online at offset 0.
+func Lag(masterOffset, acked int64) (bytes int64, known bool) {
+	if masterOffset < 0 || (acked <= 0 && acked != masterOffset) {
+		return 0, false
+	}
+	return max(0, masterOffset-acked), true
+}
+
 // ReplicaLink is a master's view of one replication link.
 type ReplicaLink struct {
 	Offset int64         // acknowledged offset; -1 if not reported

@@ -140,9 +140,11 @@ func (l maxLag) rejectReason(x overview.Replica) string {
 		return x.Addr + " does not respond"
 	case !x.LinkUp:
 		return x.Addr + " has no link to the master"
-	case l.bytes >= 0 && (x.LagBytes < 0 || x.LagBytes > l.bytes):
+	case l.bytes >= 0 && x.LagBytes < 0, l.time >= 0 && x.LagSeconds < 0:
+		return "the lag of " + x.Addr + " is unknown"
+	case l.bytes >= 0 && x.LagBytes > l.bytes:
 		return fmt.Sprintf("%s is %d bytes behind", x.Addr, x.LagBytes)
-	case l.time >= 0 && (x.LagSeconds < 0 || x.LagSeconds > l.time.Seconds()):
+	case l.time >= 0 && x.LagSeconds > l.time.Seconds():
 		return fmt.Sprintf("%s is %.1f s behind", x.Addr, x.LagSeconds)
 	}
 	return ""

@@ -142,8 +142,12 @@ func (v View) lag(node failover.Node, r *topology.Entry) (bytes int64, seconds f
 		return max(0, master.MasterOffset-r.Offset), r.MasterLinkDown.Seconds()
 	}
 	acked := master.Acks[i].Offset
+	bytes, known := info.Lag(master.MasterOffset, acked)
+	if !known {
+		return -1, -1
+	}
 	if at, ok := v.Beyond(node, acked); ok {
 		seconds = max(0, masterAt.Sub(at).Seconds())
 	}
-	return max(0, master.MasterOffset-acked), seconds
+	return bytes, seconds
 }

@@ -138,7 +138,9 @@ func (p *Page) replica(s *web.Samples, addr string, f map[string]string, offset 
 	acked := number(f["offset"])
 	s.Put(p.ackOffset, acked, addr)
 	s.Put(p.ackAge, number(f["lag"]), addr)
-	s.Put(p.lagBytes, max(0, offset-acked), addr)
+	if lag, known := info.Lag(int64(offset), int64(acked)); known {
+		s.Put(p.lagBytes, float64(lag), addr)
+	}
 }
 
 func number(text string) float64 {
