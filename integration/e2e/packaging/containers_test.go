@@ -19,8 +19,7 @@ import (
 // One docker run starts vedette dev. Only its proxy and its dashboard are reachable, and it is healthy during a fault.
 func TestLongDevContainer(t *testing.T) {
 	tier.Need(t, tier.CI)
-	harness.Parallel(t)
-	s := newSandbox(t)
+	s := newDevSandbox(t)
 	blocks := harness.CodeOf(t, "how-to/containers.md", "One container", "")
 	// The page's loop would outlive a container that has exited.
 	s.sh(s.localize(blocks[0], "do sleep 1", "do docker top $NAME >/dev/null; sleep 1"), "\n1\nKilled the master data-1", "\n2\nHealed")
@@ -42,8 +41,7 @@ func TestLongDevContainer(t *testing.T) {
 // With a read-only root, the data on a volume survives a restart, a kill and a new container.
 func TestLongDevContainerKeepsData(t *testing.T) {
 	tier.Need(t, tier.Full)
-	harness.Parallel(t)
-	s := newSandbox(t)
+	s := newDevSandbox(t)
 	run := s.localize(harness.CodeOf(t, "how-to/containers.md", "Keeping data", "")[0])
 	incr := s.localize("vedette cli -p 6379 -e incr visits")
 	for i, start := range []string{
@@ -62,8 +60,7 @@ func TestLongDevContainerKeepsData(t *testing.T) {
 // Without --bind and --dir, the container says that it is unreachable, and each start has new data.
 func TestLongDevContainerDefaults(t *testing.T) {
 	tier.Need(t, tier.Full)
-	harness.Parallel(t)
-	s := newSandbox(t)
+	s := newDevSandbox(t)
 	for _, start := range []string{"docker run -d --name $NAME --network $NAME --read-only --user 12345 $NAME dev", "docker kill $NAME; docker wait $NAME; docker start $NAME"} {
 		s.sh(start)
 		s.awaitHealthy()
@@ -78,8 +75,7 @@ func TestLongDevContainerDefaults(t *testing.T) {
 // Cluster clients follow the redirections, on the container's network and through published ports.
 func TestLongDevContainerShards(t *testing.T) {
 	tier.Need(t, tier.Full)
-	harness.Parallel(t)
-	s := newSandbox(t)
+	s := newDevSandbox(t)
 	// The keys b and a belong to the first and the second shard.
 	incrBoth := func(cli string) string { return s.sh(cli + " -e -c incr b; " + cli + " -e -c incr a") }
 	s.sh("docker run -d --name $NAME --network $NAME -e VEDETTE_DEV_BIND=0.0.0.0 -e VEDETTE_DEV_SHARDS=2 --entrypoint vedette-dev $NAME")
@@ -107,8 +103,7 @@ func pythonSandbox(t *testing.T) *sandbox {
 	if exec.Command("/usr/bin/python3", "-c", "import redis").Run() != nil {
 		skip.Missing(t, "python3-redis")
 	}
-	harness.Parallel(t)
-	s := newSandbox(t)
+	s := newDevSandbox(t)
 	s.write("test_failover.py", harness.CodeOf(t, "how-to/containers.md", "Compose", "python")[0])
 	return s
 }

@@ -38,6 +38,14 @@ func newSandbox(t *testing.T) *sandbox {
 	return s
 }
 
+// newDevSandbox is newSandbox for a test of vedette dev, which runs alone. The scheduler may give a whole container
+// the share of one thread, so other tests can starve its processes until the sentinels lose their leader.
+func newDevSandbox(t *testing.T) *sandbox {
+	t.Helper()
+	harness.Alone(t)
+	return newSandbox(t)
+}
+
 // try runs a shell script, and returns its output without the last newline.
 func (s *sandbox) try(script string) (string, error) {
 	cmd := exec.Command("sh", "-ec", script)
