@@ -248,12 +248,15 @@ func TestLongQuorumOfFive(t *testing.T) {
 	for range 3 {
 		s.AddSentinel(harness.Vedette)
 	}
-	awaitOutput(t, n.Hosts[0], "vedette status", 1, "The quorum is 5, and there are only 3 sentinels")
+	// Just after the start, the unconfirmed master is the first finding.
+	awaitOutput(t, n.Hosts[0], "vedette status", 1, "DEGRADED: The quorum is 5, and there are only 3 sentinels")
 	var p admin.Snapshot
-	if err := json.Unmarshal([]byte(awaitOutput(t, n.Hosts[0], "vedette status --json", 1)), &p); err != nil || len(stepsOf(p.Warnings[0])) != 3 {
-		t.Fatalf("%+v %v", p.Warnings, err)
+	harness.Must(t, json.Unmarshal([]byte(awaitOutput(t, n.Hosts[0], "vedette status --json", 1)), &p))
+	i := slices.IndexFunc(p.Warnings, func(w admin.Warning) bool { return w.Kind == "high-quorum" })
+	if i < 0 || len(stepsOf(p.Warnings[i])) != 3 {
+		t.Fatalf("%+v", p.Warnings)
 	}
-	for _, command := range stepsOf(p.Warnings[0]) {
+	for _, command := range stepsOf(p.Warnings[i]) {
 		awaitOutput(t, n.Hosts[0], command, 0, "OK")
 	}
 	awaitOutput(t, n.Hosts[0], "vedette status", 0, "HEALTHY")
