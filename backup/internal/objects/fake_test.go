@@ -20,6 +20,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/vedette-ha/vedette/internal/testsupport/memnet"
 	"github.com/vedette-ha/vedette/internal/testsupport/s3test"
 )
 
@@ -39,6 +40,7 @@ const fakePageSize = 3
 // fakeS3 is an in-memory S3 service with one bucket. It verifies checksums but not signatures.
 type fakeS3 struct {
 	url             string
+	clientHost      *memnet.Host // nil if the service listens on loopback
 	requests, conns atomic.Int32
 
 	mu      sync.Mutex // guards the fields below
@@ -72,6 +74,17 @@ func newFakeS3(t *testing.T) *fakeS3 {
 	return f
 }
 
+// newFakeS3InMemory serves on an in-memory network, for tests in virtual time.
+func newFakeS3InMemory(t *testing.T) *fakeS3 {
+	host := memnet.New(1).Host("192.0.2.1")
+	listener, err := host.Listen(":9000")
+	must(t, err)
+	t.Cleanup(host.Kill)
+	f := &fakeS3{url: "http://127.0.0.1:9000", clientHost: host, objects: map[string][]byte{}, uploads: map[string]*fakeUpload{}}
+	go http.Serve(listener, f)
+	return f
+}
+
 // testLimits tolerate a busy host. Tests that wait for a timeout shorten it.
 func testLimits() s3Limits {
 	l := defaultS3Limits()
@@ -86,7 +99,13 @@ func openAt(t *testing.T, endpoint, location string, l s3Limits) Store {
 	return s
 }
 
-func (f *fakeS3) open(t *testing.T, l s3Limits) Store { return openAt(t, f.url, "s3://backups/p", l) }
+func (f *fakeS3) open(t *testing.T, l s3Limits) Store {
+	s := openAt(t, f.url, "s3://backups/p", l)
+	if f.clientHost != nil {
+		s.(*s3Store).transport.base.DialContext = f.clientHost.Dial
+	}
+	return s
+}
 
 func (f *fakeS3) inject(fault fault) {
 	f.mu.Lock()

@@ -14,6 +14,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/testsupport/allocs"
@@ -242,8 +243,12 @@ func TestS3CancelInterruptsWaiting(t *testing.T) {
 // Each transfer takes longer than the stall timeout, and so does the consumer's pause.
 func TestS3SlowTransferContinues(t *testing.T) {
 	t.Parallel()
+	synctest.Test(t, testS3SlowTransferContinues)
+}
+
+func testS3SlowTransferContinues(t *testing.T) {
 	const steps, stall = 30, time.Second
-	f, l := newFakeS3(t), testLimits()
+	f, l := newFakeS3InMemory(t), testLimits()
 	content := randomBytes(steps << 18)
 	l.partBytes = 1 << 30
 	put(t, f.open(t, l), "trickle", content[:steps])
