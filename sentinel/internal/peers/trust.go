@@ -99,10 +99,7 @@ func (t *Table) Heard(id, addr, text, code string) (at string, trusted bool) {
 	t.mu.Lock()
 	authRequired := t.keys().Required()
 	if !t.keys().VerifyHello(text, code) {
-		t.recordRejectedLocked(id, addr)
-		if i := slices.IndexFunc(t.rejected, func(s rejectedPeer) bool { return s.id == id }); i >= 0 {
-			t.rejected[i].signed = code != ""
-		}
+		t.recordRejectedHelloLocked(id, addr, code != "")
 		t.mu.Unlock()
 		return "", false
 	}
@@ -126,7 +123,9 @@ func (t *Table) Heard(id, addr, text, code string) (at string, trusted bool) {
 type rejectedPeer struct {
 	id, addr string
 	at       time.Time // when it was last seen
+	since    time.Time // since when it has been seen without a pause
 	signed   bool      // its hello messages are signed with a different secret
+	running  bool      // it is known to be a process, not a replay of old hello messages
 }
 
 const (
@@ -134,29 +133,63 @@ const (
 	rejectedPeerTTL  = time.Minute // counted from when the peer was last seen
 )
 
-// recordRejectedLocked records an unauthenticated sentinel and logs it the first time. The caller holds
-// mu.
+// recordRejectedLocked records a sentinel that failed to authenticate on a connection. The caller holds mu.
 func (t *Table) recordRejectedLocked(id, addr string) {
-	if !isAddr(addr) {
+	if s := t.sawRejectedLocked(id, addr); s != nil {
+		t.reportRejectedLocked(s)
+	}
+}
+
+// recordRejectedHelloLocked records the sender of a hello message that failed to authenticate. The sender is
+// reported only if such messages keep arriving: a replica that catches up replays old ones in a burst, and
+// those of a former member may be signed with a retired secret. The caller holds mu.
+func (t *Table) recordRejectedHelloLocked(id, addr string, signed bool) {
+	s := t.sawRejectedLocked(id, addr)
+	if s == nil {
 		return
 	}
+	s.signed = signed
+	if s.at.Sub(s.since) > FreshPeriods*t.cfg.HelloPeriod {
+		t.reportRejectedLocked(s)
+	}
+}
+
+// sawRejectedLocked updates and returns the record of an unauthenticated sentinel, or returns nil if it keeps
+// none. The caller holds mu.
+func (t *Table) sawRejectedLocked(id, addr string) *rejectedPeer {
+	if !isAddr(addr) {
+		return nil
+	}
 	if p := t.peers[id]; p != nil && p.handshake.key != "" {
-		return // the peer is authenticated, so this message is stale or forged
+		return nil // the peer is authenticated, so this message is stale or forged
 	}
 	now := time.Now()
 	t.rejected = slices.DeleteFunc(t.rejected, func(s rejectedPeer) bool { return now.Sub(s.at) > rejectedPeerTTL })
 	for i := range t.rejected {
-		if t.rejected[i].id == id {
-			t.rejected[i].addr, t.rejected[i].at = addr, now
-			return
+		if s := &t.rejected[i]; s.id == id {
+			if now.Sub(s.at) > FreshPeriods*t.cfg.HelloPeriod {
+				s.since = now
+			}
+			s.addr, s.at = addr, now
+			return s
 		}
 	}
 	if len(t.rejected) >= maxRejectedPeers {
+		return nil
+	}
+	t.rejected = append(t.rejected, rejectedPeer{id: id, addr: addr, at: now, since: now})
+	t.cfg.Changed()
+	return &t.rejected[len(t.rejected)-1]
+}
+
+// reportRejectedLocked includes s in the summary, and logs it the first time. The caller holds mu.
+func (t *Table) reportRejectedLocked(s *rejectedPeer) {
+	if s.running {
 		return
 	}
-	t.rejected = append(t.rejected, rejectedPeer{id: id, addr: addr, at: now})
+	s.running = true
 	t.cfg.Changed()
-	t.log.Warn().Str("peer", id).Str("addr", addr).Msg("a sentinel did not authenticate with the cluster-secret and is excluded from all decisions. " +
+	t.log.Warn().Str("peer", s.id).Str("addr", s.addr).Msg("a sentinel did not authenticate with the cluster-secret and is excluded from all decisions. " +
 		"If it belongs to this cluster, run SENTINEL CONFIG SET cluster-secret on it")
 }
 
@@ -177,7 +210,7 @@ func (t *Table) rejectedAddrsLocked() (addrs []string) {
 	for _, s := range t.rejected {
 		p := t.peers[s.id]
 		admitted := p != nil && p.handshake.key != ""
-		if !admitted && time.Since(s.at) <= rejectedPeerTTL && !slices.Contains(addrs, s.addr) {
+		if s.running && !admitted && time.Since(s.at) <= rejectedPeerTTL && !slices.Contains(addrs, s.addr) {
 			addrs = append(addrs, s.addr)
 		}
 	}
