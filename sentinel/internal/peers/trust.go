@@ -125,8 +125,11 @@ type rejectedPeer struct {
 	at       time.Time // when it was last seen
 	since    time.Time // since when it has been seen without a pause
 	signed   bool      // its hello messages are signed with a different secret
-	running  bool      // it is known to be a process, not a replay of old hello messages
+
+	runningAt time.Time // when it last proved to be a process, not a replay of old hello messages
 }
+
+func (s *rejectedPeer) isReported() bool { return time.Since(s.runningAt) <= rejectedPeerTTL }
 
 const (
 	maxRejectedPeers = 8
@@ -184,10 +187,11 @@ func (t *Table) sawRejectedLocked(id, addr string) *rejectedPeer {
 
 // reportRejectedLocked includes s in the summary, and logs it the first time. The caller holds mu.
 func (t *Table) reportRejectedLocked(s *rejectedPeer) {
-	if s.running {
+	wasReported := s.isReported()
+	s.runningAt = time.Now()
+	if wasReported {
 		return
 	}
-	s.running = true
 	t.cfg.Changed()
 	t.log.Warn().Str("peer", s.id).Str("addr", s.addr).Msg("a sentinel did not authenticate with the cluster-secret and is excluded from all decisions. " +
 		"If it belongs to this cluster, run SENTINEL CONFIG SET cluster-secret on it")
@@ -210,7 +214,7 @@ func (t *Table) rejectedAddrsLocked() (addrs []string) {
 	for _, s := range t.rejected {
 		p := t.peers[s.id]
 		admitted := p != nil && p.handshake.key != ""
-		if s.running && !admitted && time.Since(s.at) <= rejectedPeerTTL && !slices.Contains(addrs, s.addr) {
+		if !admitted && s.isReported() && !slices.Contains(addrs, s.addr) {
 			addrs = append(addrs, s.addr)
 		}
 	}

@@ -23,6 +23,7 @@ func TestOnlyARunningSentinelIsReportedAsRejected(t *testing.T) {
 		{"a running sentinel", []time.Duration{0, 2 * second, 2 * second, 2 * second}, true},
 		{"a running sentinel pauses", []time.Duration{0, 2 * second, 2 * second, 2 * second, 30 * second}, true},
 		{"a replay after it has stopped", []time.Duration{0, 2 * second, 2 * second, 2 * second, 2 * rejectedPeerTTL, 0}, false},
+		{"replays do not prolong the report", []time.Duration{0, 2 * second, 2 * second, 2 * second, 50 * second, 50 * second}, false},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -40,8 +41,12 @@ func TestOnlyARunningSentinelIsReportedAsRejected(t *testing.T) {
 						published, changed = table.Summary().Rejected, false
 					}
 				}
-				if reported := slices.Equal(published, []string{"d:1"}); reported != c.reported {
-					t.Errorf("rejected: %v", published)
+				rejected := table.Summary().Rejected
+				if reported := slices.Equal(rejected, []string{"d:1"}); reported != c.reported {
+					t.Errorf("rejected: %v", rejected)
+				}
+				if c.reported && !slices.Equal(published, rejected) {
+					t.Error("the table did not announce the change")
 				}
 				if table.otherSecretsLocked() != 1 {
 					t.Error("bootstrap would not wait for the sender")
