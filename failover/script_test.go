@@ -154,6 +154,10 @@ func (w *simulation) setup(f []string) error {
 		addr, err := ParseAddr(f[1])
 		w.nodes = append(w.nodes, newNode(addr, RoleSlave, w.masters[0].Addr, f[2:]))
 		return err
+	case "commit-delay":
+		var err error
+		w.commitDelay, err = time.ParseDuration(f[1])
+		return err
 	case "set":
 		return w.masters[0].Settings.Set(Edit{Option: f[1], Values: f[2:]})
 	}
@@ -198,6 +202,8 @@ func (n *simNode) option(o string) {
 		n.noLoss = Standing{Copy: value}
 	case "keys":
 		n.keys = int64(number)
+	case "cache":
+		n.cache = true
 	case "expiring":
 		n.expiring = number
 	case "misses":

@@ -24,6 +24,9 @@ func (w *simulation) info(n *simNode) Info {
 	i.Placement.HostID, i.DiskFree = n.host, n.diskFree
 	i.Shard.Question = uint64(w.now.UnixMilli())
 	i.ReplID, i.Keys, i.DiskError, i.StartedWithout = n.replID, n.keys, n.diskError, n.missingFiles
+	if i.Cache = n.cache; n.cache {
+		i.Written = n.offset * min(n.keys, 1)
+	}
 	if i.Expiring = n.expiring; n.expiring > 0 {
 		i.CertificateExpires = time.Date(2030, 1, 2, 3, 4, 5, 0, time.UTC)
 	}
@@ -38,6 +41,9 @@ func (w *simulation) info(n *simNode) Info {
 		for _, r := range w.nodes {
 			if r.alive && r.role == RoleSlave && r.master == n.addr {
 				i.Replicas = append(i.Replicas, r.addr)
+				if n.cache && r.link {
+					i.Acks = append(i.Acks, Ack{Addr: r.addr, Offset: r.offset})
+				}
 			}
 		}
 		return i

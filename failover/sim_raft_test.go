@@ -77,7 +77,7 @@ func (w *simulation) propose(s *simSentinel, c Command) {
 		w.problems = append(w.problems, err.Error())
 		return
 	}
-	w.after(w.delay(2*time.Millisecond), func() {
+	w.after(w.delay(2*time.Millisecond)+w.commitDelay, func() {
 		ok := w.leader >= 0 && w.canLead(w.leader) &&
 			(w.sentinels[w.leader] == s || w.reachable(s, Node{Sentinel: w.sentinels[w.leader].name}))
 		if !ok {

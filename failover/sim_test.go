@@ -31,6 +31,8 @@ type simulation struct {
 	agreed    Agreed             // state after applying log
 	cut       map[[2]string]bool // partitioned pairs
 
+	commitDelay time.Duration // added to each Raft commit, as by a slow disk
+
 	redis *simRedis // if set, it simulates the nodes
 
 	out      []string
@@ -84,6 +86,7 @@ type simNode struct {
 	promotedAt       int64 // offset when it last became a master
 	replID           string
 	keys             int64
+	cache            bool
 	missingFiles     bool // restarted without its data files
 	expiring         int  // urgency level of TLS certificate expiry
 	diskError        bool

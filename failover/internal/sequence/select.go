@@ -72,7 +72,12 @@ func (q *Sequence) awaitingOffsets() bool {
 
 func (q *Sequence) best() *monitor.Server { return q.judge.Best(promotion.RequestOf(q.Claim())) }
 
-func (q *Sequence) noEligibleReplica() bool { return q.best() == nil }
+// noEligibleReplica also holds if an outdated cache has returned since an automatic failover began. Its options then
+// exclude the empty servers, which the next failover considers.
+func (q *Sequence) noEligibleReplica() bool {
+	c, best := q.Claim(), q.best()
+	return best == nil || !c.Manual && !c.AcceptLoss && q.judge.PrefersEmptyTo(best)
+}
 
 func (q *Sequence) candidates() []state.Candidate {
 	return q.judge.Candidates(promotion.RequestOf(q.Claim()), q.Claim().Evidence.MasterOffset)
