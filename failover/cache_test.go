@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"regexp"
+	"strings"
 	"testing"
 	"time"
 )
@@ -57,5 +58,25 @@ at 30s show s1
 				}
 			}
 		})
+	}
+}
+
+// A failover gives up an outdated replica only if the next one would choose differently.
+func TestOutdatedCacheReplacesATargetThatRefuses(t *testing.T) {
+	out := runScript(t, `sentinels 3
+master 10.0.0.1:6379 cache replid=a keys=50
+replica 10.0.0.2:6379 cache replid=a keys=50 refuse=ERR_unknown_command
+replica 10.0.0.3:6379 cache replid=a keys=50
+set down-after-milliseconds 5000
+set failover-timeout 3000
+----
+
+node 10.0.0.3:6379 linkdown=4000
+at 7s kill 10.0.0.1:6379
+at 30s show s1
+----
+`)
+	if !strings.Contains(out, "s1 master 10.0.0.3:6379 flags=master ") {
+		t.Errorf("the last server was not promoted:\n%s", out)
 	}
 }

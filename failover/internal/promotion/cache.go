@@ -5,12 +5,6 @@ import "github.com/vedette-ha/vedette/failover/internal/monitor"
 // A cache may lose keys, but must not serve those that were deleted or overwritten. So an empty dataset is better
 // than an outdated one.
 
-// PrefersEmptyTo reports whether an automatic failover must accept data loss before it promotes n, so that an empty
-// server can take precedence.
-func (j *Judge) PrefersEmptyTo(n *monitor.Server) bool {
-	return j.isOutdatedCache(n) && !j.Agreed.NoLossEnforced()
-}
-
 // isOutdatedCache reports whether n is a cache with outdated keys, and cannot catch up with its master.
 func (j *Judge) isOutdatedCache(n *monitor.Server) bool {
 	hasMaster := !j.Master.SDown.Down && !j.Unconfirmed()

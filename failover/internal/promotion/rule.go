@@ -94,8 +94,8 @@ func (j *Judge) Automatic() Request {
 		return strict
 	}
 	best := j.Best(strict)
-	if best != nil && j.PrefersEmptyTo(best) {
-		return acceptLoss
+	if best != nil && j.isOutdatedCache(best) && !j.Agreed.NoLossEnforced() {
+		return acceptLoss // an empty replica is better
 	}
 	if best != nil || j.Agreed.NoLossEnforced() || j.ExpectsData(j.MissingServerTimeout(), nil) || j.Ambiguous() {
 		return strict

@@ -72,11 +72,11 @@ func (q *Sequence) awaitingOffsets() bool {
 
 func (q *Sequence) best() *monitor.Server { return q.judge.Best(promotion.RequestOf(q.Claim())) }
 
-// noEligibleReplica also holds if an outdated cache has returned since an automatic failover began. Its options then
-// exclude the empty servers, which the next failover considers.
+// noEligibleReplica also holds if an automatic failover would now begin with other options: an outdated cache has
+// returned, and only a failover that accepts data loss can prefer an empty server to it.
 func (q *Sequence) noEligibleReplica() bool {
-	c, best := q.Claim(), q.best()
-	return best == nil || !c.Manual && !c.AcceptLoss && q.judge.PrefersEmptyTo(best)
+	c := q.Claim()
+	return q.best() == nil || !c.Manual && !c.AcceptLoss && q.judge.Automatic().AcceptLoss
 }
 
 func (q *Sequence) candidates() []state.Candidate {
