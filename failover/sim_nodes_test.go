@@ -24,7 +24,8 @@ func (w *simulation) info(n *simNode) Info {
 	i.Placement.HostID, i.DiskFree = n.host, n.diskFree
 	i.Shard.Question = uint64(w.now.UnixMilli())
 	i.ReplID, i.Keys, i.DiskError, i.StartedWithout = n.replID, n.keys, n.diskError, n.missingFiles
-	if i.Cache = n.cache; n.cache {
+	if n.cache {
+		i.Cache = true
 		i.Written = n.offset * min(n.keys, 1)
 	}
 	if i.Expiring = n.expiring; n.expiring > 0 {

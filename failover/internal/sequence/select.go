@@ -76,7 +76,7 @@ func (q *Sequence) best() *monitor.Server { return q.judge.Best(promotion.Reques
 // returned, and only a failover that accepts data loss can prefer an empty server to it.
 func (q *Sequence) noEligibleReplica() bool {
 	c := q.Claim()
-	return q.best() == nil || !c.Manual && !c.AcceptLoss && q.judge.Automatic().AcceptLoss
+	return q.best() == nil || (!c.Manual && !c.AcceptLoss && q.judge.Automatic().AcceptLoss)
 }
 
 func (q *Sequence) candidates() []state.Candidate {
