@@ -8,8 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// TestS3SlowTransferContinues shows that an upload survives a slow link if the send buffer is small. This
-// test shows that a real socket's is.
+// A real socket has a small send buffer. TestS3SlowTransferContinues shows that an upload then survives a slow link.
 func TestS3SocketsLimitUnsentBytes(t *testing.T) {
 	t.Parallel()
 	listener, err := net.Listen("tcp", "127.0.0.1:0")

@@ -133,7 +133,7 @@ func (s *rejectedPeer) isReported() bool { return time.Since(s.runningAt) <= rej
 
 const (
 	maxRejectedPeers = 8
-	rejectedPeerTTL  = time.Minute // counted from when the peer was last seen
+	rejectedPeerTTL  = time.Minute // how long a record outlasts the last message, and a report the last proof
 )
 
 // recordRejectedLocked records a sentinel that failed to authenticate on a connection. The caller holds mu.
