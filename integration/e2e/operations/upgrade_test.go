@@ -168,6 +168,10 @@ func TestLongUpgradeToLineage(t *testing.T) {
 	old := harness.BuildRelease(t, harness.WithoutLineage)
 	u := &upgrade{Set: harness.StartServers(t, harness.Plain, harness.Servers(old, old, old))}
 	u.WriteKeys(u.Servers[0], "before")
+	// That release panics if the AOF is enabled just as a full sync ends.
+	for _, p := range u.Servers[1:] {
+		harness.Eventually(t, func() error { return harness.CheckIsReplica(p) })
+	}
 	for _, p := range u.Servers {
 		harness.Dial(t, p).Do("CONFIG", "SET", "appendonly", "yes")
 		p.Args = append(p.Args, "--appendonly", "yes")
