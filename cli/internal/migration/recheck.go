@@ -46,6 +46,7 @@ func (v *verifier) suspect(db int, key string) {
 func (v *verifier) recheck(ctx context.Context) error {
 	deadline := time.Now().Add(maxSettlePeriods * v.Settle)
 	var written map[string]int64 // the replication offsets after a round, by replication id
+	var writtenRound time.Time   // when that round began
 	for round := 0; v.numSuspects > 0; round++ {
 		if v.CatchUp != nil {
 			if err := v.CatchUp(ctx); err != nil {
@@ -64,7 +65,7 @@ func (v *verifier) recheck(ctx context.Context) error {
 					return err
 				}
 				for _, key := range keys {
-					v.decide(db, key, began, lagging, last)
+					v.decide(db, key, began, writtenRound, lagging, last)
 				}
 			}
 		}
@@ -75,7 +76,7 @@ func (v *verifier) recheck(ctx context.Context) error {
 			if err := v.refresh(ctx); err != nil {
 				return err
 			}
-			written = v.offsets()
+			written, writtenRound = v.offsets(), began
 		}
 		if err := sleep(ctx, v.Settle/pollsPerSettle); err != nil {
 			return err
@@ -176,7 +177,11 @@ func (v *verifier) clear(db int, key string) {
 
 // decide records a mismatched key as different or unverified, once it has been unchanged for Settle
 // with no replica lagging, or in the last recheck round.
-func (v *verifier) decide(db int, key string, began time.Time, lagging, last bool) {
+//
+// Lag is measured against the offsets after the round that began at writtenRound, so the key must
+// have been unchanged in that round too. Otherwise a key that is created and deleted between two
+// reads of the master, and that the replica still has, would count as different.
+func (v *verifier) decide(db int, key string, began, writtenRound time.Time, lagging, last bool) {
 	s := v.suspects[db][key]
 	if s == nil {
 		return
@@ -192,7 +197,7 @@ func (v *verifier) decide(db int, key string, began time.Time, lagging, last boo
 	switch {
 	case v.Static && len(s.states[0]) > 1 && a.failure+b.failure == "" && (last || settled || len(s.states[0]) > burst):
 		reason, count, list = "a client is still writing it", &v.result.Different, &v.result.Differences
-	case !last && (!settled || lagging):
+	case !last && (!settled || lagging || s.changed.After(writtenRound)):
 		return
 	case a.failure != "" || b.failure != "":
 		v.result.Unreadable++
