@@ -44,7 +44,7 @@ func (v *verifier) suspect(db int, key string) {
 //   - different, if neither side has changed for Settle and replication between them has caught up;
 //   - otherwise unverified.
 func (v *verifier) recheck(ctx context.Context) error {
-	deadline := time.Now().Add(maxSettlePeriods * v.Settle)
+	deadline := recheckDeadline{start: time.Now(), allowed: maxSettlePeriods * v.Settle}
 	var written map[string]int64 // the replication offsets after a round, by replication id
 	var writtenRound time.Time   // when that round began
 	for round := 0; v.numSuspects > 0; round++ {
@@ -58,7 +58,7 @@ func (v *verifier) recheck(ctx context.Context) error {
 		}
 		began := time.Now()
 		lagging := v.lags(written)
-		last := round > pollsPerSettle && began.After(deadline)
+		last := deadline.passed(began, lagging) && round > pollsPerSettle
 		for _, db := range slices.Sorted(maps.Keys(v.suspects)) {
 			for keys := range slices.Chunk(slices.Sorted(maps.Keys(v.suspects[db])), v.limit.batch()) {
 				if err := v.poll(ctx, db, keys); err != nil {
@@ -83,6 +83,23 @@ func (v *verifier) recheck(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// recheckDeadline limits the duration of a recheck. A replica must reach two successive offsets before
+// a key counts as different, so the time starts again when a lagging replica first catches up.
+type recheckDeadline struct {
+	start             time.Time
+	allowed           time.Duration
+	lagged, restarted bool
+}
+
+// passed records a round that began at now, and reports whether the time is up.
+func (d *recheckDeadline) passed(now time.Time, lagging bool) bool {
+	if d.lagged && !lagging && !d.restarted {
+		d.start, d.restarted = now, true
+	}
+	d.lagged = lagging
+	return now.Sub(d.start) > d.allowed
 }
 
 // offsets returns the highest offset for each replication ID.
@@ -197,7 +214,7 @@ func (v *verifier) decide(db int, key string, began, writtenRound time.Time, lag
 	switch {
 	case v.Static && len(s.states[0]) > 1 && a.failure+b.failure == "" && (last || settled || len(s.states[0]) > burst):
 		reason, count, list = "a client is still writing it", &v.result.Different, &v.result.Differences
-	case !last && (!settled || lagging || s.changed.After(writtenRound)):
+	case !last && (!settled || lagging || (!v.Static && s.changed.After(writtenRound))):
 		return
 	case a.failure != "" || b.failure != "":
 		v.result.Unreadable++

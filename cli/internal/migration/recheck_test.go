@@ -57,6 +57,24 @@ func TestRecheckOfShortLivedKey(t *testing.T) {
 	}
 }
 
+func TestRecheckDeadline(t *testing.T) {
+	// A character is a round of one second, and L means that the replica lags. Only the last round is too late.
+	for name, rounds := range map[string]string{
+		"no lag":                ".......",
+		"never catches up":      ".LLLLLL",
+		"steady lag":            ".LL.LL.LL.",
+		"catches up at the end": ".LLLLL.LLLLLL",
+	} {
+		d := recheckDeadline{allowed: 5 * time.Second}
+		for i, round := range rounds {
+			now := time.Time{}.Add(time.Duration(i) * time.Second)
+			if got := d.passed(now, round == 'L'); got != (i == len(rounds)-1) {
+				t.Errorf("%s: round %d: passed = %v", name, i, got)
+			}
+		}
+	}
+}
+
 // beforeRequest returns the address of a relay to addr for one connection. It calls hook before it
 // forwards the first request that contains word.
 func beforeRequest(t *testing.T, addr, word string, hook func()) string {
