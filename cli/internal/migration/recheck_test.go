@@ -57,6 +57,26 @@ func TestRecheckOfShortLivedKey(t *testing.T) {
 	}
 }
 
+// A side that nothing updates cannot lag, so a cutover does not pause its writers for a third round.
+func TestRecheckRoundsOfADifference(t *testing.T) {
+	a, b := redistest.Start(t), redistest.Start(t)
+	run(t, a, "SET key 1")
+	run(t, b, "SET key 2")
+	for static, want := range map[bool]int{true: 2, false: 3} {
+		rounds := 0
+		r, err := Verify(t.Context(), endpoint(a), endpoint(b), VerifyOptions{
+			Settle: time.Nanosecond, Static: static, Progress: func(_, _ int64) {},
+			CatchUp: func(context.Context) error { rounds++; return nil },
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if r.Different != 1 || rounds != want {
+			t.Errorf("static %v: after %d rounds, want %d: %+v", static, rounds, want, r)
+		}
+	}
+}
+
 func TestRecheckDeadline(t *testing.T) {
 	// A character is a round of one second, and L means that the replica lags. Only the last round is too late.
 	for name, rounds := range map[string]string{
