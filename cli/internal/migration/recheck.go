@@ -47,7 +47,7 @@ func (v *verifier) recheck(ctx context.Context) error {
 	deadline := recheckDeadline{start: time.Now(), allowed: maxSettlePeriods * v.Settle}
 	var written map[string]int64 // the replication offsets after a round, by replication id
 	var writtenRound time.Time   // when that round began
-	for round := 0; v.numSuspects > 0; round++ {
+	for v.numSuspects > 0 {
 		if v.CatchUp != nil {
 			if err := v.CatchUp(ctx); err != nil {
 				return err
@@ -58,14 +58,18 @@ func (v *verifier) recheck(ctx context.Context) error {
 		}
 		began := time.Now()
 		lagging := v.lags(written)
-		last := deadline.passed(began, lagging) && round > pollsPerSettle
+		last := deadline.passed(began, lagging)
+		covered := began
+		if !v.Static && slices.ContainsFunc(v.servers(), isConnectedReplica) {
+			covered = writtenRound
+		}
 		for _, db := range slices.Sorted(maps.Keys(v.suspects)) {
 			for keys := range slices.Chunk(slices.Sorted(maps.Keys(v.suspects[db])), v.limit.batch()) {
 				if err := v.poll(ctx, db, keys); err != nil {
 					return err
 				}
 				for _, key := range keys {
-					v.decide(db, key, began, writtenRound, lagging, last)
+					v.decide(db, key, began, covered, lagging, last)
 				}
 			}
 		}
@@ -85,27 +89,40 @@ func (v *verifier) recheck(ctx context.Context) error {
 	return nil
 }
 
-// recheckDeadline limits the duration of a recheck. A replica must reach two successive offsets before
-// a key counts as different, so the time starts again when a lagging replica first catches up.
+// recheckDeadline limits the duration of a recheck, but allows a minimum number of rounds however slow
+// they are. A replica must reach two successive offsets before a key counts as different, so both
+// limits start again when a lagging replica first catches up.
 type recheckDeadline struct {
 	start             time.Time
 	allowed           time.Duration
+	rounds            int // completed since start
 	lagged, restarted bool
 }
 
 // passed records a round that began at now, and reports whether the time is up.
 func (d *recheckDeadline) passed(now time.Time, lagging bool) bool {
 	if d.lagged && !lagging && !d.restarted {
-		d.start, d.restarted = now, true
+		d.start, d.rounds, d.restarted = now, 0, true
 	}
+	passed := now.Sub(d.start) > d.allowed && d.rounds > pollsPerSettle
 	d.lagged = lagging
-	return now.Sub(d.start) > d.allowed
+	d.rounds++
+	return passed
+}
+
+// servers returns the servers of both sides.
+func (v *verifier) servers() []*server {
+	return slices.Concat(v.sides[0].servers, v.sides[1].servers)
+}
+
+func isConnectedReplica(s *server) bool {
+	return s.info["master_link_status"] == "up"
 }
 
 // offsets returns the highest offset for each replication ID.
 func (v *verifier) offsets() map[string]int64 {
 	highest := map[string]int64{}
-	for _, s := range slices.Concat(v.sides[0].servers, v.sides[1].servers) {
+	for _, s := range v.servers() {
 		id := s.info["master_replid"]
 		highest[id] = max(highest[id], info.Int(s.info["master_repl_offset"], 0))
 	}
@@ -115,8 +132,8 @@ func (v *verifier) offsets() map[string]int64 {
 // lags reports whether a connected replica is behind the offsets in written, which is keyed by
 // replication ID.
 func (v *verifier) lags(written map[string]int64) bool {
-	return slices.ContainsFunc(slices.Concat(v.sides[0].servers, v.sides[1].servers), func(s *server) bool {
-		return s.info["master_link_status"] == "up" && info.Int(s.info["master_repl_offset"], 0) < written[s.info["master_replid"]]
+	return slices.ContainsFunc(v.servers(), func(s *server) bool {
+		return isConnectedReplica(s) && info.Int(s.info["master_repl_offset"], 0) < written[s.info["master_replid"]]
 	})
 }
 
@@ -195,10 +212,11 @@ func (v *verifier) clear(db int, key string) {
 // decide records a mismatched key as different or unverified, once it has been unchanged for Settle
 // with no replica lagging, or in the last recheck round.
 //
-// Lag is measured against the offsets after the round that began at writtenRound, so the key must
-// have been unchanged in that round too. Otherwise a key that is created and deleted between two
-// reads of the master, and that the replica still has, would count as different.
-func (v *verifier) decide(db int, key string, began, writtenRound time.Time, lagging, last bool) {
+// The check for lag covers the changes seen before covered. A replica's lag is measured against the
+// offsets after an earlier round, so the key must have been unchanged in that round too. Otherwise a
+// key that is created and deleted between two reads of the master, and that the replica still has,
+// would count as different.
+func (v *verifier) decide(db int, key string, began, covered time.Time, lagging, last bool) {
 	s := v.suspects[db][key]
 	if s == nil {
 		return
@@ -214,7 +232,7 @@ func (v *verifier) decide(db int, key string, began, writtenRound time.Time, lag
 	switch {
 	case v.Static && len(s.states[0]) > 1 && a.failure+b.failure == "" && (last || settled || len(s.states[0]) > burst):
 		reason, count, list = "a client is still writing it", &v.result.Different, &v.result.Differences
-	case !last && (!settled || lagging || (!v.Static && s.changed.After(writtenRound))):
+	case !last && (!settled || lagging || s.changed.After(covered)):
 		return
 	case a.failure != "" || b.failure != "":
 		v.result.Unreadable++

@@ -5,6 +5,7 @@ import (
 	"context"
 	"io"
 	"net"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -57,23 +58,63 @@ func TestRecheckOfShortLivedKey(t *testing.T) {
 	}
 }
 
-// A side that nothing updates cannot lag, so a cutover does not pause its writers for a third round.
+// Only a replica's lag needs a third round. Elsewhere, that round would prolong a cutover's pause, and
+// give a write more time to turn a difference into an unverified key.
 func TestRecheckRoundsOfADifference(t *testing.T) {
-	a, b := redistest.Start(t), redistest.Start(t)
-	run(t, a, "SET key 1")
-	run(t, b, "SET key 2")
-	for static, want := range map[bool]int{true: 2, false: 3} {
+	master, replica := replicaThatDiffers(t)
+	unrelated := redistest.Start(t)
+	run(t, unrelated, "SET key 3")
+	for _, c := range []struct {
+		name, a, b string
+		static     bool
+		want       int
+	}{
+		{"a replica", master, replica, false, 3},
+		{"an unrelated server", master, unrelated, false, 2},
+		{"a static copy of a replica", replica, unrelated, true, 2},
+	} {
 		rounds := 0
-		r, err := Verify(t.Context(), endpoint(a), endpoint(b), VerifyOptions{
-			Settle: time.Nanosecond, Static: static, Progress: func(_, _ int64) {},
-			CatchUp: func(context.Context) error { rounds++; return nil },
+		r, err := Verify(t.Context(), endpoint(c.a), endpoint(c.b), VerifyOptions{
+			Settle: time.Nanosecond, Static: c.static, Progress: func(_, _ int64) {},
+			CatchUp: func(context.Context) error {
+				rounds++
+				waitForReplica(t, master, replica)
+				return nil
+			},
 		})
 		if err != nil {
 			t.Fatal(err)
 		}
-		if r.Different != 1 || rounds != want {
-			t.Errorf("static %v: after %d rounds, want %d: %+v", static, rounds, want, r)
+		if r.Different != 1 || rounds != c.want {
+			t.Errorf("%s: after %d rounds, want %d: %+v", c.name, rounds, c.want, r)
 		}
+	}
+}
+
+// When rounds take longer than Settle, their number limits the recheck. A difference is still reported
+// if the replica is always four rounds behind its master.
+func TestRecheckOfADifferenceUnderSteadyLag(t *testing.T) {
+	const lagRounds = 4
+	master, replica := replicaThatDiffers(t)
+	rounds := 0
+	r, err := Verify(t.Context(), endpoint(master), endpoint(replica), VerifyOptions{
+		Settle: time.Nanosecond, MaxListed: 1, Progress: func(_, _ int64) {},
+		CatchUp: func(context.Context) error {
+			if rounds%lagRounds == 0 {
+				run(t, replica, "CLIENT UNPAUSE")
+				waitForReplica(t, master, replica)
+				run(t, replica, "CLIENT PAUSE 600000 WRITE")
+				run(t, master, "SET other 1")
+			}
+			rounds++
+			return nil
+		},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if r.Different != 1 || rounds != 2*lagRounds+1 {
+		t.Errorf("after %d rounds: %+v", rounds, r)
 	}
 }
 
@@ -93,6 +134,27 @@ func TestRecheckDeadline(t *testing.T) {
 			}
 		}
 	}
+}
+
+// replicaThatDiffers starts a master and a replica that have different values for one key.
+func replicaThatDiffers(t *testing.T) (master, replica string) {
+	t.Helper()
+	master, replica = redistest.Start(t, "--repl-diskless-sync-delay", "0"), redistest.Start(t, "--replica-read-only", "no")
+	host, port, _ := net.SplitHostPort(master)
+	run(t, replica, "REPLICAOF "+host+" "+port)
+	run(t, master, "SET key 1")
+	redistest.Eventually(t, "the replica has synchronized", func() bool { return !run(t, replica, "GET key").IsNull() })
+	run(t, replica, "SET key 2")
+	return master, replica
+}
+
+func waitForReplica(t *testing.T, master, replica string) {
+	t.Helper()
+	offset := func(addr string) string {
+		_, rest, _ := strings.Cut(string(run(t, addr, "INFO replication").Str), "master_repl_offset:")
+		return strings.Fields(rest)[0]
+	}
+	redistest.Eventually(t, "the replica has caught up", func() bool { return offset(replica) == offset(master) })
 }
 
 // beforeRequest returns the address of a relay to addr for one connection. It calls hook before it
