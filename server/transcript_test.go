@@ -136,7 +136,9 @@ func (c *rawConn) events() (all []string) {
 func TestTranscripts(t *testing.T) {
 	for _, server := range []string{"redis-8.8", "valkey-9.1"} {
 		all := recordedLines[transcriptLine](t, server, "transcript.jsonl")
-		n := startServer(t, nil)
+		n := startServer(t, withDebug)
+		// Active expiry can publish an event at any time, which would be attributed to an unrelated request.
+		n.want("DEBUG SET-ACTIVE-EXPIRE 0", "OK")
 		n.do("CONFIG SET notify-keyspace-events EA")
 		listener := dialRaw(t, n)
 		listener.do("PSUBSCRIBE", "__*")
