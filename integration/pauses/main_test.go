@@ -13,7 +13,7 @@ import (
 func TestOverlayIsUsed(t *testing.T) {
 	dir, out := t.TempDir(), t.TempDir()
 	for name, text := range map[string]string{
-		"go.mod": "module example\ngo 1.26\n",
+		"go.mod": "module example\ngo 1.27\n",
 		"main.go": `package main
 import "runtime"
 func main() {

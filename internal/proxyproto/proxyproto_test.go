@@ -29,9 +29,9 @@ func validHeaders() map[string]string {
 	longest := "ffff:ffff:ffff:ffff:ffff:ffff:ffff:ffff"
 	ip6 := string(netip.MustParseAddr("2001:db8::1").AsSlice())
 	return map[string]string{
-		"PROXY TCP4 192.0.2.1 192.0.2.2 40000 6379\r\n":                 "192.0.2.1:40000",
-		"PROXY TCP6 2001:db8::1 2001:db8::2 0 65535\r\n":                "[2001:db8::1]:0",
-		"PROXY UNKNOWN\r\n":                                             noAddr,
+		"PROXY TCP4 192.0.2.1 192.0.2.2 40000 6379\r\n":  "192.0.2.1:40000",
+		"PROXY TCP6 2001:db8::1 2001:db8::2 0 65535\r\n": "[2001:db8::1]:0",
+		"PROXY UNKNOWN\r\n": noAddr,
 		"PROXY UNKNOWN " + longest + " " + longest + " 65535 65535\r\n": noAddr,
 		v2(commandProxy, tcp4, bodyV4):                                  "192.0.2.1:40000",
 		v2(commandProxy, tcp4, bodyV4+"\x04\x00\x02\x00\x00"):           "192.0.2.1:40000",

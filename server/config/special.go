@@ -140,15 +140,15 @@ func eventClasses(p *command.Class) value { return eventsValue{p} }
 // order.
 func eventLetters() (inA, others []eventLetter) {
 	return []eventLetter{
-			{'g', command.Generic}, {'$', command.String}, {'l', command.List}, {'s', command.Set},
-			{'h', command.Hash}, {'z', command.ZSet}, {'x', command.Expired},
-			{'e', command.Evicted}, {'t', command.Stream}, {'d', command.ModuleEvent}, {'a', command.Array},
-		}, []eventLetter{
-			{'n', command.NewKey}, {'o', command.Overwritten}, {'c', command.TypeChanged},
-			{'K', command.Keyspace}, {'E', command.Keyevent},
-			{'m', command.KeyMiss}, {'S', command.Subkeyspace}, {'T', command.Subkeyevent},
-			{'I', command.SubkeyspaceItem}, {'V', command.SubkeyspaceEvent},
-		}
+		{'g', command.Generic}, {'$', command.String}, {'l', command.List}, {'s', command.Set},
+		{'h', command.Hash}, {'z', command.ZSet}, {'x', command.Expired},
+		{'e', command.Evicted}, {'t', command.Stream}, {'d', command.ModuleEvent}, {'a', command.Array},
+	}, []eventLetter{
+		{'n', command.NewKey}, {'o', command.Overwritten}, {'c', command.TypeChanged},
+		{'K', command.Keyspace}, {'E', command.Keyevent},
+		{'m', command.KeyMiss}, {'S', command.Subkeyspace}, {'T', command.Subkeyevent},
+		{'I', command.SubkeyspaceItem}, {'V', command.SubkeyspaceEvent},
+	}
 }
 
 type eventLetter struct {

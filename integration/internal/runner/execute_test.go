@@ -17,7 +17,7 @@ import (
 // enterModule makes a new module the working directory. Each package has one file of tests.
 func enterModule(t *testing.T, packages map[string]string) {
 	t.Chdir(t.TempDir())
-	write(t, "go.mod", "module "+modulePath+"\ngo 1.26\n")
+	write(t, "go.mod", "module "+modulePath+"\ngo 1.27\n")
 	for dir, tests := range packages {
 		write(t, dir+"/x_test.go", "package p\nimport (\"os\"; \"testing\")\nvar _ = os.Exit\n"+tests)
 	}

@@ -1,7 +1,7 @@
 // These releases are old on purpose: they reject newer reply fields.
 module oldclients
 
-go 1.26.0
+go 1.27.0
 
 require (
 	github.com/go-redis/redis/v8 v8.11.5
