@@ -25,8 +25,7 @@ func runShell(c *cli.Context, s *shell.Session, std Streams) int {
 	argv := c.Args().Slice()
 	interactive := len(argv) == 0 && c.String("eval") == "" && in != nil && screen.IsTerminal(in)
 	fail := func(err error) int {
-		var refused *resp.Error
-		if errors.As(err, &refused) {
+		if _, ok := errors.AsType[*resp.Error](err); ok {
 			fmt.Fprintln(std.Err, "Error: "+resp.Printable(err.Error()))
 		} else {
 			fmt.Fprintln(std.Err, shell.FormatError(s.Addr, simplifyTimeout(err)))

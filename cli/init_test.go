@@ -47,7 +47,7 @@ func newInitSite(t *testing.T) initSite {
 func (s initSite) expect(status int, line, want string) {
 	s.Helper()
 	args := []string{"vedette"}
-	for _, word := range strings.Fields(strings.Replace(line, "PORTS", strings.Join(s.ports, " "), 1)) {
+	for word := range strings.FieldsSeq(strings.Replace(line, "PORTS", strings.Join(s.ports, " "), 1)) {
 		args = append(args, strings.ReplaceAll(word, "~", " "))
 	}
 	var out bytes.Buffer

@@ -36,7 +36,7 @@ func TestMarkerModeFailsSafe(t *testing.T) {
 		var reports []report
 		for _, fields := range tt.reports {
 			v := resp.Value{Kind: resp.KindArray}
-			for _, word := range strings.Fields(fields) {
+			for word := range strings.FieldsSeq(fields) {
 				v.Array = append(v.Array, resp.Value{Kind: resp.KindBulk, Str: []byte(word)})
 			}
 			reports = append(reports, report{Report: discovery.Report{Fields: v}})

@@ -300,8 +300,7 @@ func describe(err error) string {
 
 // errorPrefix returns the first word of an error reply, or "" if err is not one.
 func errorPrefix(err error) string {
-	var reply *resp.Error
-	if errors.As(err, &reply) {
+	if reply, ok := errors.AsType[*resp.Error](err); ok {
 		return reply.Prefix()
 	}
 	return ""

@@ -43,7 +43,7 @@ func (p *realPeer) do(line string) string {
 	ctx, cancel := context.WithTimeout(context.Background(), hang.Timeout)
 	defer cancel()
 	var args []any
-	for _, w := range strings.Fields(line) {
+	for w := range strings.FieldsSeq(line) {
 		args = append(args, w)
 	}
 	v, err := p.c.Do(ctx, args...)

@@ -153,7 +153,7 @@ func (p *Peer) setFilter(value string) error {
 		return resp.Errorf("ERR Missing rdb-filter-only values")
 	}
 	p.NoData, p.NoFunction = true, true
-	for _, arg := range strings.Fields(value) {
+	for arg := range strings.FieldsSeq(value) {
 		if !strings.EqualFold(strings.Trim(arg, `"'`), "functions") {
 			return resp.Errorf("ERR Unsupported rdb-filter-only option: %s", arg)
 		}

@@ -73,7 +73,7 @@ func TestParseRequest(t *testing.T) {
 
 // splitArgs splits a line into command arguments.
 func splitArgs(line string) (args [][]byte) {
-	for _, w := range strings.Fields(line) {
+	for w := range strings.FieldsSeq(line) {
 		args = append(args, []byte(w))
 	}
 	return args

@@ -340,8 +340,7 @@ func (c *session) parseEdits(s failover.Settings, args [][]byte) (edits []failov
 			return edits, err
 		}
 		if err := s.Set(e); err != nil {
-			var invalid *failover.InvalidValueError
-			if errors.As(err, &invalid) {
+			if invalid, ok := errors.AsType[*failover.InvalidValueError](err); ok {
 				return edits, errInvalidValue(invalid, option)
 			}
 			return edits, errUnknownOption(option)

@@ -188,7 +188,7 @@ func (x *testSentinel) do(cmd string) (string, error) {
 	}
 	defer conn.Close()
 	var args []any
-	for _, word := range strings.Fields(cmd) {
+	for word := range strings.FieldsSeq(cmd) {
 		args = append(args, word)
 	}
 	v, err := conn.Do(context.Background(), args...)

@@ -140,7 +140,7 @@ func dialSentinel(t *testing.T, addr string) *client.Conn {
 func ask(t *testing.T, c *client.Conn, cmd string) resp.Value {
 	t.Helper()
 	var args []any
-	for _, w := range strings.Fields(cmd) {
+	for w := range strings.FieldsSeq(cmd) {
 		args = append(args, w)
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), hang.Timeout)

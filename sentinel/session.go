@@ -288,8 +288,7 @@ func (c *session) dispatch(ctx context.Context, args [][]byte) error {
 		return context.Cause(ctx) // shutdown or a killed client is not a command error
 	}
 	c.s.stats.errors.Add(1)
-	var forClient *resp.Error
-	if errors.As(err, &forClient) {
+	if forClient, ok := errors.AsType[*resp.Error](err); ok {
 		c.noteError(cmd, args, executed, forClient)
 		c.w.Error(forClient.Error())
 		return nil

@@ -74,7 +74,7 @@ func TestOldestVersionIsWritten(t *testing.T) {
 }
 
 func splitArgs(line string) (args []any) {
-	for _, w := range strings.Fields(line) {
+	for w := range strings.FieldsSeq(line) {
 		args = append(args, w)
 	}
 	return args

@@ -234,8 +234,7 @@ func (c *session) protocolError(err error) {
 		c.srv.link.Halt("the stream is unreadable (" + err.Error() + ")")
 		return
 	}
-	var pe *resp.ProtocolError
-	if errors.As(err, &pe) {
+	if pe, ok := errors.AsType[*resp.ProtocolError](err); ok {
 		if !c.wantsNoReply() {
 			c.out.Error("ERR " + pe.Error())
 		}

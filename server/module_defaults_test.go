@@ -16,7 +16,7 @@ func TestModuleDefaults(t *testing.T) {
 	replica.replicaOf(master)
 	ask := func(n *testServer, line string) string {
 		var args []any
-		for _, word := range strings.Fields(line) {
+		for word := range strings.FieldsSeq(line) {
 			args = append(args, word)
 		}
 		reply, err := n.c.Do(t.Context(), args...)

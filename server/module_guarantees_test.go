@@ -31,7 +31,7 @@ func TestAtomicityWhileModuleCompiles(t *testing.T) {
 		sent := strings.Split(lines, ";")
 		for _, line := range sent {
 			var args []any
-			for _, w := range strings.Fields(line) {
+			for w := range strings.FieldsSeq(line) {
 				args = append(args, w)
 			}
 			_ = other.c.Send(args...)

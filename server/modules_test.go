@@ -51,7 +51,7 @@ func (n *testServer) runExamples(name string) {
 	if err != nil {
 		n.t.Fatal(err)
 	}
-	for _, line := range strings.Split(string(text), "\n") {
+	for line := range strings.SplitSeq(string(text), "\n") {
 		argv, _ := conf.SplitArgs(line)
 		if len(argv) > 1 && !strings.ContainsAny(line[:1], "#=") {
 			argv[1] = name + argv[1]

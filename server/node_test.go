@@ -138,12 +138,11 @@ func (n *testServer) do(line string) string {
 	ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 	defer cancel()
 	var args []any
-	for _, w := range strings.Fields(line) {
+	for w := range strings.FieldsSeq(line) {
 		args = append(args, w)
 	}
 	v, err := n.c.Do(ctx, args...)
-	var refused *resp.Error
-	if errors.As(err, &refused) {
+	if refused, ok := errors.AsType[*resp.Error](err); ok {
 		return refused.Error()
 	}
 	if err != nil {
@@ -221,7 +220,7 @@ func forEachServerPair(t *testing.T, run func(t *testing.T, master, replica *tes
 func (n *testServer) doFlat(line string) string {
 	n.t.Helper()
 	var args []any
-	for _, w := range strings.Fields(line) {
+	for w := range strings.FieldsSeq(line) {
 		args = append(args, w)
 	}
 	v, err := n.c.Do(n.t.Context(), args...)

@@ -38,7 +38,7 @@ func TestTrackingTableIsLimited(t *testing.T) {
 	withVirtualServer(t, func(c *config.Config) { c.TrackingTableMaxKeys = 3 }, func(t *testing.T, v *virtualServer) {
 		w := v.trackingClient("")
 		held := map[string]bool{}
-		for _, key := range strings.Fields("a b c d e f") {
+		for key := range strings.FieldsSeq("a b c d e f") {
 			w.send("EXISTS " + key + "\r\n")
 			w.expect(":0\r\n")
 			if held[key] = true; len(held) > 3 {

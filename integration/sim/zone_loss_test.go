@@ -312,7 +312,7 @@ func (p *placedCluster) checkAcked(shard *placedShard) {
 		p.t.Fatalf("the shard of %s has no master", shard.nodes[0].name)
 	}
 	have := map[string]bool{}
-	for _, value := range strings.Fields(p.command(shard.nodes[i].addr(), "LRANGE", shard.key, 0, -1)) {
+	for value := range strings.FieldsSeq(p.command(shard.nodes[i].addr(), "LRANGE", shard.key, 0, -1)) {
 		have[value] = true
 	}
 	if lost := missing(shard.acked, have); len(lost) > 0 {

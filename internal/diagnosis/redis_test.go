@@ -4,6 +4,7 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
+	"maps"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -182,9 +183,7 @@ func TestExposure(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			f := redisFacts(c.sentinels)
-			for name, value := range c.settings {
-				f.MasterSettings[name] = value
-			}
+			maps.Copy(f.MasterSettings, c.settings)
 			found := Diagnose(f)
 			for kind, want := range map[Kind]string{KindFailoverExposure: c.failover, KindRestartExposure: c.restart} {
 				got := findKind(found, kind)

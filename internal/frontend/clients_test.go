@@ -51,7 +51,7 @@ func newTestClients() (cs *Clients[*fakeSession], me *fakeSession, ended *[]stri
 }
 
 func splitArgs(text string) (args [][]byte) {
-	for _, w := range strings.Fields(text) {
+	for w := range strings.FieldsSeq(text) {
 		args = append(args, []byte(w))
 	}
 	return args

@@ -3,6 +3,7 @@ package frontend
 import (
 	"bytes"
 	"encoding/json"
+	"slices"
 	"strconv"
 
 	"github.com/vedette-ha/vedette/internal/resp"
@@ -177,12 +178,7 @@ func (s *Spec) HasKeys() bool {
 }
 
 func isNotKey(flags []string) bool {
-	for _, f := range flags {
-		if f == "NOT_KEY" {
-			return true
-		}
-	}
-	return false
+	return slices.Contains(flags, "NOT_KEY")
 }
 
 // begin evaluates begin_search and returns the position where the key search starts.

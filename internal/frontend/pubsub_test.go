@@ -24,7 +24,7 @@ func (l *fakeSubscriber) takeOutput() string {
 }
 
 func split(s string) (words [][]byte) {
-	for _, w := range strings.Fields(s) {
+	for w := range strings.FieldsSeq(s) {
 		words = append(words, []byte(w))
 	}
 	return words

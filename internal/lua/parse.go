@@ -1,5 +1,7 @@
 package lua
 
+import "slices"
+
 // Lua 5.1's limits, which appear in its error messages.
 const (
 	maxLocals   = 200
@@ -132,10 +134,8 @@ func (p *parser) resolve(f *scope, name string) *variable {
 		return nil
 	}
 	v.captured = true
-	for _, known := range f.upvalues {
-		if known == v {
-			return v
-		}
+	if slices.Contains(f.upvalues, v) {
+		return v
 	}
 	inner := p.f
 	p.f = f

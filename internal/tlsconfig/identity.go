@@ -71,8 +71,7 @@ func (id *Identity) Greet(ctx context.Context, nc net.Conn) (net.Conn, error) {
 	if err == nil {
 		return tlsConn, nil
 	}
-	var plain tls.RecordHeaderError
-	if errors.As(err, &plain) {
+	if plain, ok := errors.AsType[tls.RecordHeaderError](err); ok {
 		rejectPlaintext(plain)
 	}
 	nc.Close()

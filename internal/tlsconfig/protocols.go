@@ -48,7 +48,7 @@ func applyVersions(c *tls.Config, list string) (warnings []string, err error) {
 	known := map[string]uint16{"tlsv1": tls.VersionTLS10, "tlsv1.1": tls.VersionTLS11, "tlsv1.2": tls.VersionTLS12, "tlsv1.3": tls.VersionTLS13}
 	var enabled []uint16
 	var insecure []string
-	for _, word := range strings.Fields(list) {
+	for word := range strings.FieldsSeq(list) {
 		switch v := known[strings.ToLower(word)]; {
 		case v == 0:
 			return nil, fmt.Errorf("Invalid tls-protocols specified. Use a combination of 'TLSv1.2' and 'TLSv1.3', not %q.", word)

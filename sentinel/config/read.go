@@ -82,8 +82,7 @@ func NewConf(path string, ds []conf.Directive) (*Conf, error) {
 	for _, d := range slices.Concat(queues[:]...) {
 		spec, _ := lookupDirective(d) // validated above
 		if err := spec.read(c, d, d.Args[1:]); err != nil {
-			var line *conf.Error
-			if !errors.As(err, &line) {
+			if _, ok := errors.AsType[*conf.Error](err); !ok {
 				err = d.Errorf("%w", err)
 			}
 			return nil, err

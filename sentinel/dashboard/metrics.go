@@ -2,6 +2,7 @@ package dashboard
 
 import (
 	"context"
+	"maps"
 	"net"
 	"sync"
 	"time"
@@ -280,9 +281,7 @@ func (c *failoverStats) put(s *web.Samples, masters []overview.Master) {
 	}
 	for step, d := range c.buckets {
 		below := make(map[float64]uint64, len(d.below))
-		for bound, n := range d.below {
-			below[bound] = n
-		}
+		maps.Copy(below, d.below)
 		s.Distribution(c.metrics.steps, d.count, d.sum.Seconds(), below, step)
 	}
 }

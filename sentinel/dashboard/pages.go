@@ -239,8 +239,7 @@ func (d *dashboard) submit(w http.ResponseWriter, r *http.Request, verb string) 
 		return
 	}
 	status := http.StatusConflict
-	var refused httpError
-	if errors.As(err, &refused) {
+	if refused, ok := errors.AsType[httpError](err); ok {
 		status = refused.status
 	}
 	if status == http.StatusUnauthorized {

@@ -2,6 +2,7 @@ package codec
 
 import (
 	"errors"
+	"slices"
 
 	"github.com/vedette-ha/vedette/internal/encoding/rdb"
 	"github.com/vedette-ha/vedette/server/keyspace"
@@ -26,10 +27,8 @@ func (r *partsReader) next(codes ...byte) (p rdb.ModulePart) {
 		return p
 	}
 	p, r.parts = r.parts[0], r.parts[1:]
-	for _, code := range codes {
-		if p.Code == code {
-			return p
-		}
+	if slices.Contains(codes, p.Code) {
+		return p
 	}
 	r.bad = true
 	return rdb.ModulePart{}

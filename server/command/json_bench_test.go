@@ -36,7 +36,7 @@ func BenchmarkJSON(b *testing.B) {
 			w.do([]byte("BF.RESERVE"), []byte("b"), []byte("0.01"), []byte("1000000"))
 			w.do([]byte("BF.ADD"), []byte("b"), []byte("x"))
 			var args [][]byte
-			for _, word := range strings.Fields(line) {
+			for word := range strings.FieldsSeq(line) {
 				args = append(args, []byte(word))
 			}
 			b.ReportAllocs()

@@ -25,7 +25,7 @@ var errCompactions = resp.NewError("expected AGGREGATOR:BUCKET:RETENTION[:ALIGN]
 // ParseCompactions parses the value of ts-compaction-policy.
 func ParseCompactions(text string) ([]Compaction, error) {
 	var all []Compaction
-	for _, rule := range strings.Split(text, ";") {
+	for rule := range strings.SplitSeq(text, ";") {
 		parts := strings.Split(strings.TrimSpace(rule), ":")
 		if len(parts) == 1 && parts[0] == "" {
 			continue

@@ -79,7 +79,7 @@ func (w *setHarness) do(args ...[]byte) string {
 func (w *setHarness) run(line string) string {
 	w.t.Helper()
 	var args [][]byte
-	for _, word := range strings.Fields(line) {
+	for word := range strings.FieldsSeq(line) {
 		args = append(args, []byte(word))
 	}
 	return w.do(args...)

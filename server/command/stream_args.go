@@ -101,8 +101,8 @@ func parseTo(arg []byte) (stream.ID, error) {
 
 // cString truncates b at the first NUL byte.
 func cString(b []byte) []byte {
-	if i := bytes.IndexByte(b, 0); i >= 0 {
-		return b[:i]
+	if before, _, ok := bytes.Cut(b, []byte{0}); ok {
+		return before
 	}
 	return b
 }

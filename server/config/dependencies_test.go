@@ -41,7 +41,7 @@ func TestUnmetDependencies(t *testing.T) {
 	}
 	c := New()
 	for _, dep := range dependencies() {
-		for _, name := range strings.Fields(dep.directives) {
+		for name := range strings.FieldsSeq(dep.directives) {
 			if c.byName[name] == nil {
 				t.Errorf("there is no directive %s", name)
 			}

@@ -49,8 +49,8 @@ func fieldOf(v reflect.Value, names map[uintptr]string) string {
 		}
 		return fieldOf(v.Elem(), names)
 	case reflect.Struct:
-		for i := range v.NumField() {
-			if name := fieldOf(v.Field(i), names); name != "" {
+		for _, field := range v.Fields() {
+			if name := fieldOf(field, names); name != "" {
 				return name
 			}
 		}

@@ -71,8 +71,7 @@ func (o *oracle) connect() {
 func (o *oracle) do(args ...any) []string {
 	o.t.Helper()
 	v, err := o.conn.Do(o.t.Context(), args...)
-	var reply *resp.Error
-	if errors.As(err, &reply) {
+	if reply, ok := errors.AsType[*resp.Error](err); ok {
 		return []string{reply.Error()}
 	}
 	if err != nil {
@@ -188,7 +187,7 @@ loglevel warning
 func TestSetMatchesRedis(t *testing.T) {
 	o := startOracle(t, "enable-protected-configs yes\n")
 	c := o.loadConfig()
-	for _, line := range strings.Split(strings.TrimSpace(setProbes), "\n") {
+	for line := range strings.SplitSeq(strings.TrimSpace(setProbes), "\n") {
 		args, err := conf.SplitArgs(line)
 		if err != nil {
 			t.Fatal(err)
@@ -470,7 +469,7 @@ func rewrittenParts(t *testing.T, path string) (head string, tail []string) {
 		t.Fatal(err)
 	}
 	head, rest, _ := strings.Cut(string(b), conf.Marker+"\n")
-	for _, line := range strings.Split(rest, "\n") {
+	for line := range strings.SplitSeq(rest, "\n") {
 		if line != "" && !strings.HasPrefix(line, "user ") {
 			tail = append(tail, line)
 		}

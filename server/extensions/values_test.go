@@ -183,7 +183,7 @@ func TestCustomCommands(t *testing.T) {
 		{"MODULE APPLY k counters1 1 1 f d 0", "ERR MODULE command not allowed. If the enable-module-command option is set to \"local\", you can run it from a local connection, otherwise you need to set this option in the configuration file, and then restart the server."},
 	} {
 		var args []any
-		for _, word := range strings.Fields(c.line) {
+		for word := range strings.FieldsSeq(c.line) {
 			args = append(args, word)
 		}
 		if got := ask(args...); got != c.want {

@@ -254,8 +254,7 @@ func (l *Load) play(b *batch, more func() bool) (done bool, err error) {
 		}
 		if err != nil {
 			at := &aof.Error{File: r.part.Path, Offset: r.cmds[i].offset, Reason: err.Error()}
-			var unknown UnknownCommand
-			if errors.As(err, &unknown) {
+			if unknown, ok := errors.AsType[UnknownCommand](err); ok {
 				return true, fmt.Errorf("Unknown command '%s' reading the append only file %s: %w", string(unknown), r.part.Name, at)
 			}
 			return true, at

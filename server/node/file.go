@@ -245,8 +245,7 @@ func (f *nodesFile) idle() bool { return f.writing == 0 }
 
 // stripPath unwraps an fs.PathError, to keep temporary file names out of replies.
 func stripPath(err error) error {
-	var path *fs.PathError
-	if errors.As(err, &path) {
+	if path, ok := errors.AsType[*fs.PathError](err); ok {
 		return path.Err
 	}
 	return err

@@ -214,8 +214,7 @@ func message(err error) string {
 
 // hostError formats an error from the server as a RESP error message.
 func hostError(err error) string {
-	var respErr *resp.Error
-	if errors.As(err, &respErr) {
+	if respErr, ok := errors.AsType[*resp.Error](err); ok {
 		return respErr.Error()
 	}
 	return "ERR " + err.Error()

@@ -120,7 +120,7 @@ func TestNaNArgumentsRejected(t *testing.T) {
 	for _, line := range []string{"* LIMIT nan nan", "* LIMIT 0 nan", "* RETURN nan t", "* SLOP nan", "* PARAMS nan a b", "* GROUPBY nan @t",
 		"* LOAD nan @t", "* SORTBY 1 @t MAX nan", "PREFIX nan a SCHEMA t TEXT", "SCORE nan SCHEMA t TEXT", "SCHEMA t TEXT WEIGHT nan"} {
 		var args [][]byte
-		for _, w := range strings.Fields(line) {
+		for w := range strings.FieldsSeq(line) {
 			args = append(args, []byte(w))
 		}
 		if _, err := ParseRequest(args, set); err == nil {

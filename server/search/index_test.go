@@ -13,7 +13,7 @@ func neverYield() bool { return true }
 func definition(t testing.TB, schema string) *Definition {
 	t.Helper()
 	var args [][]byte
-	for _, w := range strings.Fields(schema) {
+	for w := range strings.FieldsSeq(schema) {
 		args = append(args, []byte(w))
 	}
 	d, err := ParseDefinition(args)

@@ -114,7 +114,7 @@ func TestVamana(t *testing.T) {
 	}
 	for _, bad := range []string{"8 " + given + " M 16", "8 " + given + " REDUCE 8", "8 " + given + " COMPRESSION ZIP", "6 TYPE INT8 DIM 8 DISTANCE_METRIC L2"} {
 		var all [][]byte
-		for _, word := range strings.Fields("SCHEMA v VECTOR SVS-VAMANA " + bad) {
+		for word := range strings.FieldsSeq("SCHEMA v VECTOR SVS-VAMANA " + bad) {
 			all = append(all, []byte(word))
 		}
 		if _, err := ParseDefinition(all); err == nil {

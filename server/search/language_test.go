@@ -42,7 +42,7 @@ func wordClause(text string, fields []int, times func(field int, word string) in
 	return clause{text, func(doc []string) (o outcome) {
 		at := 0
 		for field := range 2 {
-			for _, w := range strings.Fields(doc[field]) {
+			for w := range strings.FieldsSeq(doc[field]) {
 				if at++; slices.Contains(fields, field) && times(field, w) > 0 {
 					o = outcome{true, append(o.positions, at), o.score + float64(times(field, w))}
 				}
@@ -211,7 +211,7 @@ func TestMetaphone(t *testing.T) {
 		"RT": "wright write right", "SKL": "school", "AJ": "edge", "AKST": "accident", "SSR": "caesar", "KRKT": "character",
 		"XRX": "church", "NXN": "nation", "TM": "dumb", "ALNT": "island", "SF": "xavier", "JFR": "jeffrey", "MRFX": "morfish morphish",
 	} {
-		for _, w := range strings.Fields(words) {
+		for w := range strings.FieldsSeq(words) {
 			if got := metaphone(w); got != code {
 				t.Errorf("metaphone(%s) = %s, want %s", w, got, code)
 			}

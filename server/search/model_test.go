@@ -81,7 +81,7 @@ func (n *node) phrase() string {
 }
 
 func (w *model) words(text string) (all []string) {
-	for _, word := range strings.Fields(text) {
+	for word := range strings.FieldsSeq(text) {
 		if !w.ix.StopWords[word] {
 			all = append(all, word)
 		}

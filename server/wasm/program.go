@@ -163,8 +163,7 @@ func (p *Program) crashed(err error) error {
 // failure converts a wazero error to a *Crash.
 func (p *Program) failure(err error) error {
 	cause, trace, _ := strings.Cut(err.Error(), "\n")
-	var trapErr *trapError
-	if errors.As(err, &trapErr) {
+	if trapErr, ok := errors.AsType[*trapError](err); ok {
 		cause = strings.TrimPrefix(trapErr.cause.Error(), "ERR ")
 	}
 	cause = strings.TrimSuffix(strings.TrimPrefix(cause, "wasm error: "), " (recovered by wazero)")

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"math/rand/v2"
 	"net"
 	"net/http"
@@ -72,9 +73,7 @@ func truncate(n int, then fault) fault {
 func copyHeader(w http.ResponseWriter, r *http.Request, next http.HandlerFunc) []byte {
 	rec := httptest.NewRecorder()
 	next(rec, r)
-	for name, values := range rec.Header() {
-		w.Header()[name] = values
-	}
+	maps.Copy(w.Header(), rec.Header())
 	w.WriteHeader(rec.Code)
 	return rec.Body.Bytes()
 }

@@ -57,7 +57,7 @@ func attach(t *testing.T, running *vedettetest.Server) *server {
 func (s *server) do(command string, more ...any) resp.Value {
 	s.t.Helper()
 	var args []any
-	for _, word := range strings.Fields(command) {
+	for word := range strings.FieldsSeq(command) {
 		args = append(args, word)
 	}
 	v, err := s.Source.Deployment().Data(s.t.Context(), s.addr, append(args, more...)...)

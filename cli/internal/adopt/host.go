@@ -88,7 +88,7 @@ func readService(properties map[string]string, args []string) (s plan.Service, e
 	ours, _ := os.ReadFile(plan.DropInPath(s.Name))
 	s.DropIn = string(ours)
 	var text []byte
-	for _, path := range strings.Fields(properties["FragmentPath"] + " " + properties["DropInPaths"]) {
+	for path := range strings.FieldsSeq(properties["FragmentPath"] + " " + properties["DropInPaths"]) {
 		part, err := os.ReadFile(path)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return s, err

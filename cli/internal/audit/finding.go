@@ -166,8 +166,7 @@ func Merge(rejected, fromRules []Finding) []Finding {
 
 // Unreadable converts an error from [Read] into a finding.
 func Unreadable(path string, err error) Finding {
-	var at *os.PathError
-	if errors.As(err, &at) {
+	if at, ok := errors.AsType[*os.PathError](err); ok {
 		err = at.Err
 	}
 	return Finding{File: path, Grade: Fault, Text: "the file cannot be read: " + err.Error(), Remedy: "Specify a redis.conf or sentinel.conf that the current user can read."}

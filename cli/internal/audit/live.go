@@ -139,8 +139,7 @@ func (l Live) checkPortOwner(ctx context.Context, f file, host, port, pass strin
 		conn.Close()
 		return nil
 	}
-	var refused *resp.Error
-	if errors.As(err, &refused) {
+	if refused, ok := errors.AsType[*resp.Error](err); ok {
 		return []Finding{findingIn(f, d, Warning, "the server running on port "+port+" rejects the password in this file: "+refused.Error(),
 			"Restart it, or update the password with CONFIG SET requirepass.")}
 	}

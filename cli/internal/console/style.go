@@ -117,7 +117,7 @@ func (s Style) row(indent string, row []cell, widths []int) (lines []string) {
 // wrap word-wraps text. Overlong words are not split, since they may be addresses.
 func wrap(text string, width int) (lines []string) {
 	line := ""
-	for _, word := range strings.Fields(text) {
+	for word := range strings.FieldsSeq(text) {
 		if line != "" && utf8.RuneCountInString(line)+1+utf8.RuneCountInString(word) > width {
 			lines, line = append(lines, line), ""
 		}

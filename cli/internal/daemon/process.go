@@ -205,8 +205,7 @@ func (p *process) abort(err error, d *daemon) int {
 	}
 	p.exit.Fail(reason)
 	p.log.Error().Msg(err.Error())
-	var line *conf.Error
-	if errors.As(err, &line) {
+	if _, ok := errors.AsType[*conf.Error](err); ok {
 		return p.fail(err)
 	}
 	if d.parentWaiting() {

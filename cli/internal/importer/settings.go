@@ -37,7 +37,7 @@ func (v *Survey) offer(ctx context.Context, masters shards, target *conn) error 
 		v.warn("directives", "maxmemory", fmt.Sprintf("the source has no limit, and the target keeps its %.1f MB, at which it "+
 			"refuses writes or evicts keys: review maxmemory and maxmemory-policy", float64(v.targetMaxMemory)/1e6))
 	}
-	for _, name := range strings.Fields("maxmemory maxmemory-policy notify-keyspace-events timeout proto-max-bulk-len") {
+	for name := range strings.FieldsSeq("maxmemory maxmemory-policy notify-keyspace-events timeout proto-max-bulk-len") {
 		if value, ok := from[name]; ok && value != to[name] {
 			v.Settings[name] = value
 		}

@@ -37,7 +37,7 @@ func run(t *testing.T, addr, script string) resp.Value {
 	var last resp.Value
 	for line := range strings.SplitSeq(script, "; ") {
 		var args []any
-		for _, arg := range strings.Split(line, " ") {
+		for arg := range strings.SplitSeq(line, " ") {
 			args = append(args, strings.ReplaceAll(arg, "·", " "))
 		}
 		var err error
@@ -150,7 +150,7 @@ func TestCheckRecordedServers(t *testing.T) {
 		}
 		// INFO keeps the case in which a module registered its commands.
 		stats := "cmdstat_get:calls=1\r\ncmdstat_GRAPH.QUERY:calls=2\r\n"
-		for _, name := range strings.Fields("VADD FT.SEARCH FT._LIST _FT._CREATEIFNX JSON.SET bf.add") {
+		for name := range strings.FieldsSeq("VADD FT.SEARCH FT._LIST _FT._CREATEIFNX JSON.SET bf.add") {
 			stats += "cmdstat_" + name + ":calls=3\r\n"
 		}
 		for _, name := range recordedCommands(t, product) {

@@ -3,6 +3,7 @@ package state
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -127,9 +128,7 @@ func DefaultSettings(quorum int) Settings {
 func (s Settings) Clone() Settings {
 	if s.Renames != nil {
 		renames := make(map[string]string, len(s.Renames))
-		for k, v := range s.Renames {
-			renames[k] = v
-		}
+		maps.Copy(renames, s.Renames)
 		s.Renames = renames
 	}
 	return s

@@ -78,7 +78,7 @@ func seriesCalls(t *testing.T, c *redis.Client) []expected {
 	return []expected{
 		{c.TSCreateWithArgs(ctx, "s", &redis.TSOptions{Retention: 1000, ChunkSize: 128, Labels: map[string]string{"k": "x"}}), "OK"},
 		{c.TSAlter(ctx, "s", &redis.TSAlterOptions{Retention: 0, DuplicatePolicy: "SUM"}), "OK"},
-		{c.TSMAdd(ctx, [][]interface{}{{"s", 10, 1.5}, {"s", 20, 2}, {"s", 30, 3}}), "[10 20 30]"},
+		{c.TSMAdd(ctx, [][]any{{"s", 10, 1.5}, {"s", 20, 2}, {"s", 30, 3}}), "[10 20 30]"},
 		{c.TSAddWithArgs(ctx, "s", 30, 1, &redis.TSOptions{}), "30"},
 		{c.TSGet(ctx, "s"), "{30 4}"},
 		{c.TSRange(ctx, "s", 0, 25), "[{10 1.5} {20 2}]"},

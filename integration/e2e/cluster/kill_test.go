@@ -234,7 +234,7 @@ func TestTargetCrashesDuringHandover(t *testing.T) {
 	for _, line := range []string{"CLUSTER RECEIVESLOTS BEGIN move " + from + " 0", "SET " + key + " v", "CLUSTER RECEIVESLOTS STATE",
 		"CLUSTER RECEIVESLOTS PROMISE", "WAIT 1 60000"} {
 		var args []any
-		for _, w := range strings.Fields(line) {
+		for w := range strings.FieldsSeq(line) {
 			args = append(args, w)
 		}
 		if strings.HasSuffix(line, "PROMISE") {

@@ -131,7 +131,7 @@ func TestMigrationAppliesCustomTypeChanges(t *testing.T) {
 		{"MODULE UNLOAD x", "MODULE command not allowed"},
 	} {
 		var args []any
-		for _, w := range strings.Fields(step.line) {
+		for w := range strings.FieldsSeq(step.line) {
 			args = append(args, w)
 		}
 		v, err := source.Do(t.Context(), args...)

@@ -47,7 +47,7 @@ func TestMigrateReplies(t *testing.T) {
 	}
 	defer silent.Close()
 	_, silentPort, _ := net.SplitHostPort(silent.Addr().String())
-	for _, line := range strings.Split(`SET a 1
+	for line := range strings.SplitSeq(`SET a 1
 SET b 2
 SET c 3 PX 100000000
 MIGRATE 127.0.0.1 1 a 0 1000

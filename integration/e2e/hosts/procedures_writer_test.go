@@ -98,7 +98,7 @@ func (w *fleetWriter) verify() {
 		f.Eventually(func() error {
 			out, err := f.Try("vedette cli -e -h " + host + " -p 6379 lrange written 0 -1")
 			stored := map[string]int{}
-			for _, n := range strings.Fields(out) {
+			for n := range strings.FieldsSeq(out) {
 				stored[n]++
 			}
 			for _, n := range w.acked {

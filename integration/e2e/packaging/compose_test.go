@@ -285,7 +285,7 @@ func (d *deployment) bringUp() {
 		d.t.Errorf("services: %q", services)
 	}
 	harness.Eventually(d.t, func() error {
-		for _, line := range strings.Split(d.docker("ps", "-a", "--filter",
+		for line := range strings.SplitSeq(d.docker("ps", "-a", "--filter",
 			"label=com.docker.compose.project="+d.project, "--format", "{{.Names}} {{.Status}}"), "\n") {
 			if !strings.Contains(line, "(healthy)") {
 				return errors.New(line)

@@ -105,8 +105,7 @@ func Read(text []byte) (*drill.Report, error) {
 		envelope
 	}
 	if err := json.Unmarshal(text, &file); err != nil {
-		var at *json.SyntaxError
-		if errors.As(err, &at) {
+		if at, ok := errors.AsType[*json.SyntaxError](err); ok {
 			return nil, fmt.Errorf("invalid JSON at byte %d: %w", at.Offset, err)
 		}
 		return nil, err

@@ -135,7 +135,7 @@ func checkLookups(t *rapid.T, lp []byte, model []string) {
 
 func TestFindSkips(t *testing.T) {
 	lp := New()
-	for _, s := range strings.Fields("a b b c c a") {
+	for s := range strings.FieldsSeq("a b b c c a") {
 		lp = Append(lp, []byte(s))
 	}
 	if off := Find(lp, First(lp), []byte("b"), 1); off != Seek(lp, 2) {

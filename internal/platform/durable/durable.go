@@ -133,8 +133,7 @@ func (s *Set) Faults() string {
 }
 
 func reason(err error) string {
-	var l loss
-	if errors.As(err, &l) {
+	if l, ok := errors.AsType[loss](err); ok {
 		return string(l)
 	}
 	if text, ok := errno.Text(err); ok {

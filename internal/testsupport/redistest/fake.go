@@ -82,8 +82,7 @@ func Ask(t testing.TB, do func(context.Context, ...any) (resp.Value, error), lin
 		args[i] = words[i]
 	}
 	v, err := do(t.Context(), args...)
-	var replyErr *resp.Error
-	if errors.As(err, &replyErr) {
+	if replyErr, ok := errors.AsType[*resp.Error](err); ok {
 		return "-" + replyErr.Error()
 	} else if err != nil {
 		t.Fatalf("%s: %v", line, err)

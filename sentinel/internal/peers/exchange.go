@@ -282,8 +282,7 @@ func (t *Table) markAddrReused(p *peer, current replacement) {
 
 // replyText returns the text of the error reply in err, without any wrapping context.
 func replyText(err error) string {
-	var reply *resp.Error
-	if errors.As(err, &reply) {
+	if reply, ok := errors.AsType[*resp.Error](err); ok {
 		return reply.Error()
 	}
 	return err.Error()

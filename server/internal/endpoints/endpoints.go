@@ -39,7 +39,7 @@ type Endpoints struct {
 func (e *Endpoints) Handler() http.Handler {
 	page := metrics.New()
 	var sections [][]byte // INFO sections exported as metrics
-	for _, name := range strings.Fields("server clients memory persistence stats replication cpu commandstats errorstats keyspace") {
+	for name := range strings.FieldsSeq("server clients memory persistence stats replication cpu commandstats errorstats keyspace") {
 		sections = append(sections, []byte(name))
 	}
 	mux := http.NewServeMux()

@@ -115,8 +115,7 @@ func (l *Link) ConnectDeferred() {
 
 // diagnoseTLSMismatch logs a hint if the handshake failed because the master expects TLS.
 func (l *Link) diagnoseTLSMismatch(ctx context.Context, addr string, err error) {
-	var mismatch tlsconfig.TLSMismatchError
-	if errors.As(tlsconfig.ProbeMismatch(ctx, l.host.Dial, "tcp", addr, err), &mismatch) {
+	if mismatch, ok := errors.AsType[tlsconfig.TLSMismatchError](tlsconfig.ProbeMismatch(ctx, l.host.Dial, "tcp", addr, err)); ok {
 		l.log.Warn().Msgf("Cannot connect to MASTER %s: %s. Set tls-replication yes, or replicate from its plaintext port", addr, mismatch)
 		l.loop.Post(func() { l.repl.Explain(mismatch.Error()) })
 	}

@@ -219,8 +219,7 @@ func (r *restore) fail(cause error) {
 
 // describeLoadError returns the text of err without the loader's advice for a server that cannot start.
 func describeLoadError(err error) string {
-	var bad *aof.Error
-	if errors.As(err, &bad) {
+	if bad, ok := errors.AsType[*aof.Error](err); ok {
 		return fmt.Sprintf("at offset %d of the upload: %s", bad.Offset, bad.Reason)
 	}
 	if _, reason, ok := strings.Cut(err.Error(), " databases. Exiting: "); ok {

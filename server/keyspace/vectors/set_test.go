@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"fmt"
+	"maps"
 	"math"
 	"math/rand/v2"
 	"reflect"
@@ -89,9 +90,7 @@ func TestSetMatchesModel(t *testing.T) {
 					frozen.assertMatches(t, frozenWant)
 				}
 				frozen, frozenWant = s.Freeze().(*Set), model{}
-				for k, v := range now {
-					frozenWant[k] = v
-				}
+				maps.Copy(frozenWant, now)
 				reload(t, s).assertMatches(t, now)
 			}
 		}

@@ -3,6 +3,7 @@ package zset
 import (
 	"bytes"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"sort"
@@ -41,9 +42,7 @@ func (w model) sorted() []pair {
 
 func (w model) copy() model {
 	c := make(model, len(w))
-	for m, s := range w {
-		c[m] = s
-	}
+	maps.Copy(c, w)
 	return c
 }
 

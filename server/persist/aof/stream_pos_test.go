@@ -36,7 +36,7 @@ func TestStreamPos(t *testing.T) {
 		{"REPL:" + one + " -7 0", "", -1},
 	} {
 		p := StreamPos{Offset: -1}
-		for _, entry := range strings.Split(tt.file, ",") {
+		for entry := range strings.SplitSeq(tt.file, ",") {
 			if entry == "*" {
 				p.Forget()
 			} else {

@@ -113,8 +113,7 @@ func (c *aofCheck) parts(path string) error {
 		open = aof.Take
 	}
 	aofDir, err := open(aof.Disk{}, filepath.Clean(dir), strings.TrimSuffix(name, ".manifest"))
-	var bad *aof.ManifestError
-	if errors.As(err, &bad) {
+	if bad, ok := errors.AsType[*aof.ManifestError](err); ok {
 		fmt.Fprintln(c.out, strings.Join(bad.RedisLines(), "\n"))
 	}
 	if err != nil {

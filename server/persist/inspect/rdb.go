@@ -107,8 +107,7 @@ func (c *snapshotCheck) event(out io.Writer, at int64, ev rdb.Event) error {
 
 func (c *snapshotCheck) fail(out io.Writer, at int64, err error) {
 	reason := err.Error()
-	var bad *rdb.Error
-	if errors.As(err, &bad) {
+	if bad, ok := errors.AsType[*rdb.Error](err); ok {
 		at, reason = bad.Offset, bad.Reason
 	}
 	fmt.Fprintf(out, "--- RDB ERROR DETECTED ---\n[offset %d] %s\n", at, resp.Printable(reason))

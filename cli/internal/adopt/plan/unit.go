@@ -82,7 +82,7 @@ func (s *Service) replacement(template systemd.Unit, binary string) string {
 	}
 	_, instance, _ := strings.Cut(strings.TrimSuffix(s.Name, ".service"), "@")
 	expand := strings.NewReplacer("%%", "%%", "%i", instance, "%I", instance)
-	for _, name := range strings.Fields(`User Group SupplementaryGroups UMask Environment EnvironmentFile RuntimeDirectory RuntimeDirectoryMode
+	for name := range strings.FieldsSeq(`User Group SupplementaryGroups UMask Environment EnvironmentFile RuntimeDirectory RuntimeDirectoryMode
 		ReadWritePaths ReadWriteDirectories ReadOnlyPaths ReadOnlyDirectories BindPaths BindReadOnlyPaths AmbientCapabilities CapabilityBoundingSet
 		NoNewPrivileges ProtectSystem ProtectHome ProtectProc ProtectClock ProtectHostname ProtectKernelLogs ProtectKernelModules
 		ProtectKernelTunables ProtectControlGroups PrivateTmp PrivateDevices RestrictNamespaces RestrictRealtime RestrictSUIDSGID

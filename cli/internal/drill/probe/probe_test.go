@@ -3,6 +3,7 @@ package probe
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -102,9 +103,7 @@ func (f *fakeSet) promote(lost int) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.master = secondHost
-	for key, text := range f.data[firstHost] {
-		f.data[secondHost][key] = text
-	}
+	maps.Copy(f.data[secondHost], f.data[firstHost])
 	for i := range lost {
 		delete(f.data[secondHost], fmt.Sprintf("p:1:%d", len(f.data[firstHost])-i))
 	}

@@ -8,7 +8,11 @@
 // Reading order: state.go, elections.go, supervision.go, invariants.go.
 package authority
 
-import "github.com/vedette-ha/vedette/internal/testsupport/modelcheck"
+import (
+	"slices"
+
+	"github.com/vedette-ha/vedette/internal/testsupport/modelcheck"
+)
 
 // spec bounds the model, and may seed a bug. Recoverable needs enough Ends to abort every attempt.
 type spec struct {
@@ -188,12 +192,7 @@ func (s *state) assignment(l source, change uint8) int {
 // hasAssignment reports whether node i is a master in an epoch that its supervisor assigned.
 func (s *state) hasAssignment(i id) bool {
 	n := &s.nodes[i]
-	for _, c := range s.history() {
-		if c == (claim{epoch: n.ownerEpoch, node: i, by: n.supervisor, change: n.change, announced: true}) {
-			return true
-		}
-	}
-	return false
+	return slices.Contains(s.history(), claim{epoch: n.ownerEpoch, node: i, by: n.supervisor, change: n.change, announced: true})
 }
 
 // all reports whether holds is true of every node that is not dead.
