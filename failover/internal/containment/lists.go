@@ -45,7 +45,7 @@ func (c *Supervisor) currentList() *quarantine.List {
 func (s listSource) list() quarantine.List {
 	list := quarantine.List{Cluster: s.cluster, Patience: s.state.Patience(s.downAfter)}
 	// Whoever knows the sentinels' password can read the data anyway.
-	list.Key = fmt.Sprintf("%x", sha256.Sum256(fmt.Appendf(nil, "request digests %q %q", s.cluster, s.password)))
+	list.Key = fmt.Sprintf("%x", sha256.Sum256(fmt.Appendf(nil, "request digests %+q %+q", s.cluster, s.password)))
 	var revision uint64
 	if s.state != nil {
 		revision = s.state.Revision
