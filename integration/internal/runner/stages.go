@@ -126,12 +126,10 @@ func fullStages() []stage {
 	}
 }
 
-// raceStage has -cpu=1 to avoid a crash of the race detector when two timers in a testing/synctest bubble
-// fire concurrently (https://go.dev/issue/78156).
 func raceStage(name string, lowest tier.Tier, packages func(*sourcePackage) bool, slice int) stage {
 	return stage{
 		name: name, variant: "race", tier: lowest, packages: packages, build: build{race: true},
-		flags: []string{"-cpu=1"}, shortTests: true, timeout: 30 * time.Minute, slice: slice,
+		shortTests: true, timeout: 30 * time.Minute, slice: slice,
 	}
 }
 
