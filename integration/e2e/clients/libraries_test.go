@@ -7,7 +7,7 @@ import (
 	"net"
 	"os"
 	"os/exec"
-	"sort"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -84,13 +84,9 @@ func TestGoRedis(t *testing.T) {
 
 func scanAll(ctx context.Context, t *testing.T, c *goredis.Client) []string {
 	t.Helper()
-	var keys []string
 	it := c.Scan(ctx, 0, "*", 10).Iterator()
-	for it.Next(ctx) {
-		keys = append(keys, it.Val())
-	}
+	keys := slices.Sorted(it.Vals(ctx))
 	harness.Must(t, it.Err())
-	sort.Strings(keys)
 	return keys
 }
 
