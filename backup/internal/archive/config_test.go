@@ -18,7 +18,7 @@ import (
 func newConfigArchive(t testing.TB) (a *Archive, dir string) {
 	dir = t.TempDir()
 	store, err := objects.Open(dir, objects.Options{})
-	identity, keyErr := age.GenerateX25519Identity()
+	identity, keyErr := age.GenerateHybridIdentity()
 	if err != nil || keyErr != nil {
 		t.Fatal(err, keyErr)
 	}

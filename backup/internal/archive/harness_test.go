@@ -87,6 +87,7 @@ func newFixture(t *testing.T, keys Keys) *fixture {
 }
 
 func newKeys() Keys {
+	//lint:ignore SA1019 deployments have X25519 keys by default
 	identity := must(age.GenerateX25519Identity())
 	return Keys{[]age.Recipient{identity.Recipient()}, []age.Identity{identity}}
 }

@@ -32,6 +32,7 @@ func ParseKeys(recipients, identityFiles []string) (k Keys, err error) {
 				return k, fmt.Errorf("--encrypt-to takes a public key (age1…) or a file of them: %w", err)
 			}
 		}
+		//lint:ignore SA1019 existing backups have X25519 keys; post-quantum ones are accepted too
 		parsed, err := age.ParseRecipients(strings.NewReader(string(text)))
 		if err != nil {
 			return k, fmt.Errorf("--encrypt-to %s: expected age public keys, as printed by age-keygen -y", r)

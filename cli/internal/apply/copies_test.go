@@ -43,6 +43,7 @@ func newTestTeam(t *testing.T) *testTeam {
 	t.Setenv("ROOT", w.root)
 	text := "hosts: [h1, h2, h3]\nsets:\n  orders:\n    backup: {host: b1, to: /srv/test-backups}\noperators:\n"
 	for _, name := range []string{"alice", "bob"} {
+		//lint:ignore SA1019 operators have X25519 keys
 		key, err := age.GenerateX25519Identity()
 		w.must(err)
 		locked, err := operators.ParseIdentities([]byte(key.String()), nil)

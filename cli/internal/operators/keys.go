@@ -39,6 +39,9 @@ func ParseKey(line string) (k Key, err error) {
 	if strings.Contains(line, "PRIVATE KEY") || strings.HasPrefix(line, "AGE-SECRET-KEY") {
 		return Key{}, errors.New("this is a private key; replace it everywhere, and list its successor's public key")
 	}
+	if strings.HasPrefix(k.Public, "age1pq1") {
+		return Key{}, errors.New("a post-quantum age key cannot sign; list an ssh key, or one from age-keygen -pq=false")
+	}
 	if _, err := k.recipient(); err != nil {
 		return Key{}, errors.New("expected a public key that begins with age1, ssh-ed25519 or ssh-rsa; ECDSA keys and security keys cannot decrypt")
 	}
@@ -49,8 +52,10 @@ func (k Key) isAge() bool { return strings.HasPrefix(k.Public, "age1") }
 
 func (k Key) recipient() (age.Recipient, error) {
 	if k.isAge() {
+		//lint:ignore SA1019 an operator's key also signs, which a post-quantum one cannot
 		return age.ParseX25519Recipient(k.Public)
 	}
+	//lint:ignore SA1019 see above
 	return agessh.ParseRecipient(k.Public)
 }
 

@@ -26,8 +26,13 @@ func unlock(text []byte) *Identity {
 	return must(must(ParseIdentities(text, func() ([]byte, error) { return []byte("secret"), nil }))[0].Unlock())
 }
 
+func ageSecret() string {
+	//lint:ignore SA1019 operators have X25519 keys
+	return must(age.GenerateX25519Identity()).String()
+}
+
 func ageIdentity() *Identity {
-	return unlock([]byte("# a comment\n" + must(age.GenerateX25519Identity()).String() + "\n"))
+	return unlock([]byte("# a comment\n" + ageSecret() + "\n"))
 }
 
 func identities() map[string]*Identity {
@@ -105,7 +110,7 @@ func TestCopyStaysInItsDirectory(t *testing.T) {
 }
 
 func TestErrorsQuoteNoKey(t *testing.T) {
-	secret := must(age.GenerateX25519Identity()).String()
+	secret := ageSecret()
 	for _, line := range []string{secret, strings.ToLower(secret), "", "ssh-ed25519", "ecdsa-sha2-nistp256 AAAA", "age1abc"} {
 		if _, err := ParseKey(line); err == nil || strings.Contains(strings.ToUpper(err.Error()), secret[20:]) {
 			t.Errorf("%.16q: %v", line, err)
@@ -133,4 +138,11 @@ func FuzzParse(f *testing.F) {
 			}
 		}
 	})
+}
+
+func TestPostQuantumKeyIsRefusedWithARemedy(t *testing.T) {
+	public := must(age.GenerateHybridIdentity()).Recipient().String()
+	if _, err := ParseKey(public + " bob"); err == nil || !strings.Contains(err.Error(), "age-keygen -pq=false") {
+		t.Errorf("got %v, want the command that makes a usable key", err)
+	}
 }

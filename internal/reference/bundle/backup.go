@@ -12,8 +12,6 @@ import (
 	"strings"
 	"time"
 
-	"filippo.io/age"
-
 	"github.com/vedette-ha/vedette/internal/admin"
 	"github.com/vedette-ha/vedette/internal/reference"
 )
@@ -121,24 +119,21 @@ func (d *Directory) PrepareBackups(files map[string][]byte) error {
 		if public, _ := d.OptionalFile(RecipientFile); public != nil {
 			return nil // the operator keeps the private key elsewhere
 		}
-		identity, err := age.GenerateX25519Identity()
-		if err != nil {
+		if key, err = generateBackupKey(false); err != nil {
 			return err
 		}
-		key = []byte(identity.String() + "\n")
 		d.stage(IdentityFile, key)
 	}
-	identities, err := age.ParseIdentities(strings.NewReader(string(key)))
-	if err == nil {
-		if identity, ok := identities[0].(*age.X25519Identity); ok {
-			d.stage(RecipientFile, []byte(identity.Recipient().String()+"\n"))
-			return nil
-		}
+	current, ok := parseBackupKey(key)
+	if !ok {
+		return fmt.Errorf("%s is not an age private key, as written by age-keygen", d.File(IdentityFile))
 	}
-	return fmt.Errorf("%s is not an age private key, as written by age-keygen", d.File(IdentityFile))
+	d.stage(RecipientFile, []byte(current.public+"\n"))
+	return nil
 }
 
-// AddBackupKey makes [Directory.PrepareBackups] choose a new key. The former ones stay, because stored backups need them.
+// AddBackupKey makes [Directory.PrepareBackups] choose a new key of the current one's kind. The former ones stay,
+// because stored backups need them.
 func (d *Directory) AddBackupKey() error {
 	former, err := d.OptionalFile(IdentityFile)
 	if err == nil && former == nil {
@@ -147,9 +142,10 @@ func (d *Directory) AddBackupKey() error {
 	if err != nil {
 		return err
 	}
-	identity, err := age.GenerateX25519Identity()
+	current, _ := parseBackupKey(former) // PrepareBackups reports a damaged file
+	key, err := generateBackupKey(current.postQuantum)
 	if err == nil {
-		d.stage(IdentityFile, append([]byte(identity.String()+"\n"), former...))
+		d.stage(IdentityFile, append(key, former...))
 	}
 	return err
 }
