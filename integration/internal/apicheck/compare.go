@@ -38,6 +38,7 @@ func compare(released, current *apidiff.Module) (broken, added []string) {
 	m := matcher{}
 	for _, p := range current.Packages {
 		m[p.Path()] = p
+		m.addLibraries(p)
 	}
 	for _, p := range released.Packages {
 		for _, name := range p.Scope().Names() {
@@ -49,8 +50,19 @@ func compare(released, current *apidiff.Module) (broken, added []string) {
 	return broken, added
 }
 
-// matcher holds the current public packages by import path.
+// matcher holds the current public packages, and the libraries that they use, by import path.
 type matcher map[string]*types.Package
+
+// addLibraries adds the packages of other modules that p imports, directly or through this module.
+func (m matcher) addLibraries(p *types.Package) {
+	for _, imported := range p.Imports() {
+		if strings.HasPrefix(imported.Path(), modulePath) {
+			m.addLibraries(imported)
+		} else {
+			m[imported.Path()] = imported
+		}
+	}
+}
 
 // successor returns the current public object with the name of a released one, or nil.
 func (m matcher) successor(old types.Object) types.Object {

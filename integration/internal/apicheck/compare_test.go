@@ -19,15 +19,21 @@ func (i fixedImporter) Import(string) (*types.Package, error) { return i.Package
 // buildModule type-checks a public package p, which may use an internal package q.
 func buildModule(t *testing.T, public, internal string) *apidiff.Module {
 	t.Helper()
+	return buildChain(t, [][2]string{
+		{modulePath + "/internal/q", "package q; const Used = 0; " + internal},
+		{modulePath + "/p", `package p; import "q"; const _ = q.Used; ` + public},
+	})
+}
+
+// buildChain type-checks packages, given as path and source, each of which imports the one before. The last is public.
+func buildChain(t *testing.T, sources [][2]string) *apidiff.Module {
+	t.Helper()
 	var pkg *types.Package
-	for _, src := range [][2]string{
-		{"/internal/q", "package q; const Used = 0; " + internal},
-		{"/p", `package p; import "q"; const _ = q.Used; ` + public},
-	} {
+	for _, src := range sources {
 		fset := token.NewFileSet()
 		file, err := parser.ParseFile(fset, "", src[1], 0)
 		if err == nil {
-			pkg, err = (&types.Config{Importer: fixedImporter{pkg}}).Check(modulePath+src[0], fset, []*ast.File{file}, nil)
+			pkg, err = (&types.Config{Importer: fixedImporter{pkg}}).Check(src[0], fset, []*ast.File{file}, nil)
 		}
 		if err != nil {
 			t.Fatal(err)
@@ -72,5 +78,25 @@ func TestCompareAll(t *testing.T) {
 	broken, added := compareAll(releases, buildModule(t, "const D, E = 0, 0", ""))
 	if got := strings.Join(append(broken, added...), ", "); got != "./p.A: removed, ./p.B: removed, ./p.C: removed, ./p.E: added" {
 		t.Error(got)
+	}
+}
+
+// A library may move a type and leave an alias, as encoding/json did with RawMessage.
+func TestAliasInALibrary(t *testing.T) {
+	module := func(library, public string) *apidiff.Module {
+		return buildChain(t, [][2]string{
+			{"text", "package text; type Value []byte"},
+			{"lib", `package lib; import "text"; type Other = text.Value; ` + library},
+			{modulePath + "/p", `package p; import "lib"; ` + public},
+		})
+	}
+	released := module("type Raw []byte", "func F(lib.Raw) {}")
+	for _, tt := range []struct{ library, public, broken string }{
+		{"type Raw = text.Value", "func F(lib.Raw) {}", ""},
+		{"type Raw []byte", "func F(lib.Other) {}", "./p.F: type changed"},
+	} {
+		if broken, _ := compare(released, module(tt.library, tt.public)); strings.Join(broken, "\n") != tt.broken {
+			t.Errorf("%s / %s: broken %q, want %q", tt.library, tt.public, broken, tt.broken)
+		}
 	}
 }
