@@ -180,6 +180,13 @@ func (x *testSentinel) kill() {
 	x.s = nil
 }
 
+// lowerMaxClients sets maxclients to the number of open sessions.
+func (x *testSentinel) lowerMaxClients() {
+	x.s.clients.mu.Lock()
+	defer x.s.clients.mu.Unlock()
+	x.s.clients.max = len(x.s.clients.byID)
+}
+
 // do runs one command on the sentinel port, from another host.
 func (x *testSentinel) do(cmd string) (string, error) {
 	conn, err := client.Dial(context.Background(), "tcp", x.host.IP()+":26379", client.Options{Dial: x.w.net.Host("10.0.3.1").Dial})

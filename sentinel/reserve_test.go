@@ -78,9 +78,7 @@ func TestLeakingHostMakesRoom(t *testing.T) {
 			leaked[len(leaked)-1].roundTrip("PING\r\n", "+PONG\r\n")
 			time.Sleep(time.Millisecond)
 		}
-		x.s.clients.mu.Lock()
-		x.s.clients.max = len(x.s.clients.byID)
-		x.s.clients.mu.Unlock()
+		x.lowerMaxClients()
 		for i := range 10 {
 			conn, err := w.net.Host("10.0.3.2").Dial(t.Context(), "tcp", x.host.IP()+":26379")
 			if err != nil {

@@ -171,9 +171,7 @@ func TestSlowSubscriberIsDropped(t *testing.T) {
 func TestMaxClients(t *testing.T) {
 	withEnv(t, func(w *testEnv) {
 		x := w.sentinels[0]
-		x.s.clients.mu.Lock()
-		x.s.clients.max = len(x.s.clients.byID)
-		x.s.clients.mu.Unlock()
+		x.lowerMaxClients()
 		c := w.dial(x)
 		time.Sleep(time.Second) // it may still identify itself as a peer
 		c.expect("-ERR max number of clients reached\r\n")

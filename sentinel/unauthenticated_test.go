@@ -8,25 +8,54 @@ import (
 	"time"
 )
 
-// Unauthenticated clients are evicted at maxclients and time out after a minute. Password guessing is
-// throttled.
-func TestUnauthenticatedClients(t *testing.T) {
+const noAuth = "-NOAUTH Authentication required.\r\n"
+
+// At maxclients, a new connection evicts the oldest unauthenticated client.
+func TestUnauthenticatedClientIsEvicted(t *testing.T) {
 	withEnv(t, func(w *testEnv) {
 		x := w.sentinels[0]
-		x.s.users.SetPassword("secret") // existing sessions stay authenticated
-		first, second := w.dial(x), w.dial(x)
-		first.roundTrip("PING\r\n", "-NOAUTH Authentication required.\r\n")
-		second.roundTrip("AUTH secret\r\n", "+OK\r\n")
-		x.s.clients.mu.Lock()
-		x.s.clients.max = len(x.s.clients.byID)
-		x.s.clients.mu.Unlock()
-		third := w.dial(x)
-		third.roundTrip("PING\r\n", "-NOAUTH Authentication required.\r\n")
-		first.expectClosed()
-		time.Sleep(authTimeout)
-		third.expectClosed()
-		second.roundTrip("PING\r\n", "+PONG\r\n")
+		// A peer may open a connection at any time, which would evict a client too.
+		w.sentinels[1].kill()
+		w.sentinels[2].kill()
+		w.await(time.Second, "the peers' sessions to end", func() bool {
+			open, _, _ := x.s.clients.counts()
+			return open == 0
+		})
+		x.s.users.SetPassword("secret")
+		authenticated := w.dial(x)
+		authenticated.roundTrip("AUTH secret\r\n", "+OK\r\n")
+		older := w.dial(x)
+		older.roundTrip("PING\r\n", noAuth)
+		newer := w.dial(x)
+		newer.roundTrip("PING\r\n", noAuth)
+		x.lowerMaxClients()
 
+		w.dial(x).roundTrip("PING\r\n", noAuth)
+		older.expectClosed()
+		newer.roundTrip("PING\r\n", noAuth)
+		authenticated.roundTrip("PING\r\n", "+PONG\r\n")
+	})
+}
+
+// A client has a minute to authenticate, and its commands do not extend that.
+func TestUnauthenticatedClientTimesOut(t *testing.T) {
+	withEnv(t, func(w *testEnv) {
+		x := w.sentinels[0]
+		x.s.users.SetPassword("secret")
+		unauthenticated, authenticated := w.dial(x), w.dial(x)
+		authenticated.roundTrip("AUTH secret\r\n", "+OK\r\n")
+		time.Sleep(authTimeout - time.Second)
+		unauthenticated.roundTrip("PING\r\n", noAuth)
+		time.Sleep(time.Second)
+		unauthenticated.expectClosed()
+		authenticated.roundTrip("PING\r\n", "+PONG\r\n")
+	})
+}
+
+func TestPasswordGuessingIsThrottled(t *testing.T) {
+	withEnv(t, func(w *testEnv) {
+		x := w.sentinels[0]
+		x.s.users.SetPassword("secret")
 		attacker, start := w.dial(x), time.Now()
 		const guesses = 15
 		for i := range guesses {
