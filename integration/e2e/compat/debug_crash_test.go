@@ -42,6 +42,7 @@ func TestDebugCrashes(t *testing.T) {
 	checkOnlyA()
 	for _, how := range []string{"SEGFAULT", "PANIC", "ASSERT", "OOM"} {
 		p := harness.StartVedette(t)
+		p.MayCrash = true
 		if r, err := harness.Query(p, "DEBUG", how); err == nil {
 			t.Fatalf("DEBUG %s: unexpected reply %q", how, r.Raw)
 		}
@@ -50,7 +51,7 @@ func TestDebugCrashes(t *testing.T) {
 		case <-time.After(harness.WaitTimeout):
 			t.Fatalf("the server survived DEBUG %s", how)
 		}
-		if p.State().Success() || !strings.Contains(p.Out.String(), "goroutine ") {
+		if p.State().Success() || !strings.Contains(harness.CrashReport(p.Out.String()), "goroutine ") {
 			t.Errorf("after DEBUG %s: %v, and in the log\n%s", how, p.State(), p.Out)
 		}
 	}

@@ -29,9 +29,11 @@ func (s *Set) StartTool(command ...string) *RunningTool {
 		close(r.exited)
 	}()
 	s.T.Cleanup(func() {
-		if r.Kill(); s.T.Failed() {
+		r.Kill()
+		if s.T.Failed() {
 			s.T.Logf("vedette %v:\n%s", command, r.Out.String())
 		}
+		CheckNoCrash(s.T, "vedette "+strings.Join(command, " "), r.Out.String())
 	})
 	return r
 }

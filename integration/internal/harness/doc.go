@@ -12,7 +12,8 @@
 //	}
 //
 // Every process gets free ports and a temporary directory, and is killed when its test ends. A failed
-// test logs the output of its processes.
+// test logs the output of its processes. A crash of the binary under test fails the test, unless
+// [Process.MayCrash] is set.
 //
 // # What to start
 //

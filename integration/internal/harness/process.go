@@ -45,6 +45,8 @@ type Process struct {
 	TLS  *tls.Config   // client configuration for Port; nil means plaintext
 	Out  *LockedBuffer // since the last start
 
+	MayCrash bool // otherwise a crash of the binary under test fails the test
+
 	// A member of a [Set] also has these. A closed port is 0.
 	ConfFile                 string
 	ProxyPort, DashboardPort int // of a sentinel
@@ -144,6 +146,14 @@ func (p *Process) Start() {
 	p.Output = p.Out
 	if err := startOn(p.host, p.Process.Start); err != nil {
 		p.T.Fatal(err)
+	}
+	if p.runsVedette() {
+		t, out := p.T, p.Out
+		t.Cleanup(func() {
+			if !p.MayCrash {
+				CheckNoCrash(t, p.Name, out.String())
+			}
+		})
 	}
 }
 

@@ -28,6 +28,8 @@ type Fleet struct {
 	Share string
 	// HostMemory is the memory limit, in bytes, of the hosts that boot from now on. 0 means none.
 	HostMemory int64
+	// MayCrash allows processes on the hosts to crash. Otherwise a crash report in a journal fails the test.
+	MayCrash bool
 
 	test        *testing.T // T outside the steps
 	image       string
@@ -56,6 +58,11 @@ func New(t *testing.T) *Fleet {
 		if *harness.HoldHosts {
 			fmt.Printf("%s has ended. %s/shell is a shell on its workstation. To remove the hosts: kill %d\n", t.Name(), dir, os.Getpid())
 			time.Sleep(24 * time.Hour)
+		}
+	})
+	t.Cleanup(func() {
+		if !f.MayCrash {
+			f.checkNoCrashes()
 		}
 	})
 	return f
