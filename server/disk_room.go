@@ -43,11 +43,6 @@ func (s *Server) lacksRoom() bool {
 	return s.disk.Room.Verdict() == diskroom.Yield
 }
 
-// throttled reports whether writers must wait for a lagging replica, or for a rewrite that frees disk space.
-func (s *Server) throttled() bool {
-	return s.repl.Throttled() || s.disk.Room.Verdict() == diskroom.Wait
-}
-
 // retentionSpace returns the dataset's size, and the free space that the stream for absent replicas may use.
 func (s *Server) retentionSpace() (dataset, free int64) {
 	if s.disk.Room.Tight() {

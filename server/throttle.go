@@ -4,10 +4,11 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/info"
+	"github.com/vedette-ha/vedette/server/internal/diskroom"
 )
 
-// throttle holds the writers that wait for a lagging replica (repl-flow-control), or for disk space. See
-// Server.throttled. They continue in the order in which they arrived.
+// throttle holds the writers that wait while Server.throttled holds. They continue in the order in which
+// they arrived.
 type throttle struct {
 	waiting  []*session
 	admitted *session      // the writer whose turn it is
@@ -25,10 +26,16 @@ func (c *session) awaitTurn() {
 	c.holdInput()
 }
 
+// throttled reports whether writers must wait for a lagging replica, for a rewrite that frees disk space, or
+// for the garbage collection of a search index.
+func (s *Server) throttled() bool {
+	return s.repl.Throttled() || s.disk.Room.Verdict() == diskroom.Wait || s.indexes.Throttled()
+}
+
 // mayResumeWriters reports whether resumeWriters has work to do.
 func (s *Server) mayResumeWriters() bool { return len(s.throttle.waiting) > 0 && !s.throttled() }
 
-// resumeWriters executes the postponed writes for as long as the replicas allow.
+// resumeWriters executes the postponed writes until writers must wait again.
 func (s *Server) resumeWriters() {
 	t := &s.throttle
 	if len(t.waiting) == 0 {

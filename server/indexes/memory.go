@@ -30,10 +30,6 @@ func (s *Set) Footprint() (mapped, heap int64) {
 	return mapped, heap
 }
 
-// Above maxmemory, index garbage collection runs for gcFactor times the time spent indexing, so that
-// writers cannot outpace it. maxGCDebt caps one such run.
-const gcFactor, maxGCDebt = 4, 8 * time.Millisecond
-
 // Reclaim is called while memory exceeds maxmemory. A deleted document's postings remain until garbage
 // collection, so Reclaim runs GC briefly and returns an estimate of the further bytes that will be
 // freed without eviction. If all is set, it also collects indexes with little garbage.
@@ -42,13 +38,17 @@ func (s *Set) Reclaim(all bool) (pending int64) {
 		return 0
 	}
 	s.Follow()
-	more := s.timeSlice(s.gcDebt)
-	s.gcDebt = 0
+	var budget time.Duration
+	if !s.Throttled() { // Step pays a larger debt, so that reads do not pay it one after another
+		budget = s.gcDebt.take()
+	}
+	more := s.timeSlice(budget)
 	for _, ix := range s.all {
 		if ix.cursors > 0 && uint64(ix.RetainedMemory()) > s.cfg.MaxMemory/queryMemoryDivisor {
 			s.dropRetainingCursors(ix)
 		}
-		if ix.Reclaim(all); ix.Dirty() || s.canCompact(ix) {
+		ix.Reclaim(all)
+		if s.hasGCWork(ix) {
 			s.stepGC(ix, more)
 		}
 		pending += ix.Reclaim(false)

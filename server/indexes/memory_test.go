@@ -1,6 +1,7 @@
 package indexes_test
 
 import (
+	"errors"
 	"fmt"
 	"strconv"
 	"strings"
@@ -25,9 +26,11 @@ func (n *server) infoInt(field string) int {
 }
 
 // uniqueWords returns a text whose postings take several times its size.
-func uniqueWords(doc int) string {
+func uniqueWords(doc int) string { return manyUniqueWords(doc, 500) }
+
+func manyUniqueWords(doc, words int) string {
 	var b strings.Builder
-	for i := range 500 {
+	for i := range words {
 		fmt.Fprintf(&b, "d%dw%d ", doc, i)
 	}
 	return b.String()
@@ -61,6 +64,47 @@ func TestIndexMemoryIsReturned(t *testing.T) {
 		n.run(fmt.Sprint("DEL ", i))
 	}
 	redistest.Eventually(t, "the index memory is freed", func() bool { return n.infoInt("mem_search_indexes") < headroom/8 })
+}
+
+// Garbage stays bounded even if one document takes longer to index than any time slice of garbage collection.
+func TestWritersCannotOutpaceGC(t *testing.T) {
+	const writes, words = 50, 20_000 // about 1 MB of postings each
+	for name, c := range map[string]struct {
+		directives []string
+		keys       int
+		maxBytes   int
+	}{
+		"eviction at maxmemory":        {[]string{"maxmemory 10mb", "maxmemory-policy allkeys-lru"}, writes, 20 << 20},
+		"overwrites without maxmemory": {nil, 4, 32 << 20},
+	} {
+		t.Run(name, func(t *testing.T) {
+			n := start(t, c.directives...)
+			n.run("FT.CREATE i SCHEMA t TEXT NOSTEM")
+			// In one pipeline, the writes leave the server no idle time.
+			var err error
+			for i := range writes {
+				err = errors.Join(err, n.c.Send("HSET", i%c.keys, "t", manyUniqueWords(i, words)), n.c.Send("INFO", "memory"))
+			}
+			if err = errors.Join(err, n.c.Flush(t.Context())); err != nil {
+				t.Fatal(err)
+			}
+			peak := 0
+			for range 2 * writes {
+				reply, err := n.c.Receive(t.Context())
+				if err != nil {
+					t.Fatal(err)
+				}
+				used, _ := strconv.Atoi(info.Map(reply.Text())["used_memory"])
+				peak = max(peak, used)
+			}
+			if peak == 0 || peak > c.maxBytes {
+				t.Errorf("used_memory reached %d MB, want at most %d MB", peak>>20, c.maxBytes>>20)
+			}
+			if keys, _ := strconv.Atoi(n.do("DBSIZE")); keys < 4 {
+				t.Errorf("only %d keys remain", keys)
+			}
+		})
+	}
 }
 
 // Cursor memory counts toward maxmemory. Streaming cursors use little; those that buffer too many rows

@@ -33,8 +33,8 @@ type Set struct {
 
 	queryBytes  int64 // memory held by the rows of running aggregations and cursors
 	counts      struct{ queries, timedOut, refused int64 }
-	gcDebt      time.Duration // time that the next Reclaim may spend on index GC
-	passive     bool          // the server may not delete keys; see trackRole
+	gcDebt      gcDebt
+	passive     bool // the server may not delete keys; see trackRole
 	activeSince time.Duration
 
 	dictionaries    map[string]*search.Dictionary // FT.SPELLCHECK dictionaries
@@ -149,7 +149,6 @@ func (s *Set) Follow() {
 	if s.Behind() {
 		began := s.host.Mono()
 		s.indexChangedKeys(func() bool { return s.host.Mono() < began+indexingSlice })
-		s.gcDebt = min(s.gcDebt+gcFactor*(s.host.Mono()-began), maxGCDebt)
 	}
 }
 
@@ -164,9 +163,12 @@ func (s *Set) indexChangedKeys(more func() bool) (done bool) {
 			if ix.Wants(key) {
 				began := s.host.Mono()
 				s.reindex(ix, key)
-				ix.indexingTime += s.host.Mono() - began
+				took := s.host.Mono() - began
+				ix.indexingTime += took
+				s.gcDebt.add(took)
 			}
 		}
+		s.forgiveGCDebt()
 		if left := len(k.ends) - k.next; left > 0 && left < maxChangedKeys && !more() {
 			return false
 		}
@@ -175,13 +177,14 @@ func (s *Set) indexChangedKeys(more func() bool) (done bool) {
 
 // Busy reports whether background work is pending, in which case the event loop must not sleep.
 func (s *Set) Busy() bool {
-	return s.On() && (s.Behind() || slices.ContainsFunc(s.all, func(ix *index) bool {
-		return ix.scanning || ix.Unlinked() || ix.Dirty() || s.canCompact(ix) || ix.Sparse()
-	}))
+	return s.Throttled() || (s.On() && (s.Behind() || slices.ContainsFunc(s.all, func(ix *index) bool {
+		return ix.scanning || ix.Unlinked() || s.hasGCWork(ix) || ix.Sparse()
+	})))
 }
 
 // Step runs one time slice of background work: index builds, graph insertion and garbage collection.
 func (s *Set) Step() {
+	s.payGCDebt()
 	if !s.On() {
 		return
 	}
@@ -198,7 +201,7 @@ func (s *Set) Step() {
 			ix.indexingTime += s.host.Mono() - began
 		} else if ix.scanning {
 			s.backfill(ix, more)
-		} else if ix.Dirty() || s.canCompact(ix) {
+		} else if s.hasGCWork(ix) {
 			s.stepGC(ix, more)
 		} else if ix.Sparse() {
 			ix.Lonely(s.changed.add)

@@ -47,6 +47,12 @@ func (ix *Index) deadRatio() float64 {
 // garbage estimates how many bytes a GC cycle would free.
 func (ix *Index) garbage() int64 { return int64(ix.deadRatio() * float64(ix.listMemory())) }
 
+// GarbageAndLive estimates how many bytes of the posting lists belong to dead and to live documents.
+func (ix *Index) GarbageAndLive() (garbage, live int64) {
+	garbage = ix.garbage()
+	return garbage, ix.listMemory() - garbage
+}
+
 func (ix *Index) listMemory() int64 { return ix.mem.used + ix.terms.heapBytes() }
 
 // Dirty reports whether [Index.Clean] has work to do.

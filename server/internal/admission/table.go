@@ -73,7 +73,7 @@ const (
 	HandingOver                   // A sentinel has paused this master for a planned failover
 	ShuttingDown                  // A shutdown is waiting for replicas or a successor
 	SlotsMoving                   // A slot is being migrated, or is open
-	Throttled                     // Writers wait for a lagging replica (repl-flow-control), or for an AOF rewrite that frees disk space
+	Throttled                     // Writers wait for a lagging replica (repl-flow-control), for an AOF rewrite that frees disk space, or for the garbage collection of a search index
 	Paused                        // A failover, a shutdown, MIGRATE or the startup gate has paused writes
 	RestorePause                  // A restore has paused writes
 	PauseWrite                    // CLIENT PAUSE WRITE is in effect
