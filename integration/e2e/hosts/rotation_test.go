@@ -114,7 +114,8 @@ func reinstall(f *hosts.Fleet, host string) {
 
 // killedRepeatedly returns a script that kills vedette rotate ever later, until it succeeds.
 func killedRepeatedly(args string) string {
-	return `ms=40; until timeout -s KILL ${ms}e-3 vedette rotate ` + args + `; do [ $? = 137 ]; ms=$((ms * 5 / 4)); done`
+	// Without --foreground, timeout kills itself too, so the next attempt could find the directory still locked.
+	return `ms=40; until timeout --foreground --preserve-status -s KILL ${ms}e-3 vedette rotate ` + args + `; do [ $? = 137 ]; ms=$((ms * 5 / 4)); done`
 }
 
 func addBackupHost(f *hosts.Fleet) {
