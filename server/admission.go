@@ -91,7 +91,7 @@ func (s *Server) refusal(a admission.Activity) error {
 var (
 	errPostponed       = errors.New("postponed until a pause ends")
 	errAwaitsSentinels = errors.New("postponed until the sentinels end a script or send the quarantine")
-	errThrottled       = errors.New("postponed until a replica catches up")
+	errThrottled       = errors.New("postponed while writers are throttled")
 	errStaleWriter     = errors.New("writer of a former master")
 )
 

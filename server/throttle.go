@@ -13,6 +13,8 @@ type throttle struct {
 	waiting  []*session
 	admitted *session      // the writer whose turn it is
 	since    time.Duration // when waiting was last counted in stats.ThrottledTime, as server uptime
+	// forIndexes is set if the latest wait was for a search index, and not for a replica or a disk.
+	forIndexes bool
 }
 
 // awaitTurn postpones the current command until resumeWriters reaches it.
@@ -20,6 +22,9 @@ func (c *session) awaitTurn() {
 	s, t := c.srv, &c.srv.throttle
 	if len(t.waiting) == 0 {
 		t.since = s.loop.TurnMono
+	}
+	if s.throttled() { // otherwise it only queues behind other writers
+		t.forIndexes = s.indexes.Throttled()
 	}
 	s.stats.ThrottledWrites++
 	t.waiting = append(t.waiting, c)

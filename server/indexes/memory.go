@@ -38,11 +38,7 @@ func (s *Set) Reclaim(all bool) (pending int64) {
 		return 0
 	}
 	s.Follow()
-	var budget time.Duration
-	if !s.Throttled() { // Step pays a larger debt, so that reads do not pay it one after another
-		budget = s.gcDebt.take()
-	}
-	more := s.timeSlice(budget)
+	more := s.timeSlice(s.takeSmallGCDebt())
 	for _, ix := range s.all {
 		if ix.cursors > 0 && uint64(ix.RetainedMemory()) > s.cfg.MaxMemory/queryMemoryDivisor {
 			s.dropRetainingCursors(ix)

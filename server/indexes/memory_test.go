@@ -3,6 +3,7 @@ package indexes_test
 import (
 	"errors"
 	"fmt"
+	"regexp"
 	"strconv"
 	"strings"
 	"testing"
@@ -66,44 +67,74 @@ func TestIndexMemoryIsReturned(t *testing.T) {
 	redistest.Eventually(t, "the index memory is freed", func() bool { return n.infoInt("mem_search_indexes") < headroom/8 })
 }
 
+// writeLargeDocuments writes 50 documents, with about 1 MB of postings each, to the given number of keys.
+// It uses one pipeline, which leaves the server no idle time. It returns the highest used_memory in MB.
+func (n *server) writeLargeDocuments(keys int) (peak int) {
+	n.t.Helper()
+	const writes, words = 50, 20_000
+	var err error
+	for i := range writes {
+		err = errors.Join(err, n.c.Send("HSET", i%keys, "t", manyUniqueWords(i, words)), n.c.Send("INFO", "memory"))
+	}
+	if err = errors.Join(err, n.c.Flush(n.t.Context())); err != nil {
+		n.t.Fatal(err)
+	}
+	for range 2 * writes {
+		reply, err := n.c.Receive(n.t.Context())
+		if err != nil {
+			n.t.Fatal(err)
+		}
+		used, _ := strconv.Atoi(info.Map(reply.Text())["used_memory"])
+		peak = max(peak, used>>20)
+	}
+	return peak
+}
+
 // Garbage stays bounded even if one document takes longer to index than any time slice of garbage collection.
 func TestWritersCannotOutpaceGC(t *testing.T) {
-	const writes, words = 50, 20_000 // about 1 MB of postings each
 	for name, c := range map[string]struct {
-		directives []string
-		keys       int
-		maxBytes   int
+		directives     []string
+		field          string
+		smallDocuments int
+		keys, maxMB    int
 	}{
-		"eviction at maxmemory":        {[]string{"maxmemory 10mb", "maxmemory-policy allkeys-lru"}, writes, 20 << 20},
-		"overwrites without maxmemory": {nil, 4, 32 << 20},
+		"eviction at maxmemory":        {[]string{"maxmemory 10mb", "maxmemory-policy allkeys-lru"}, "TEXT NOSTEM", 0, 50, 20},
+		"overwrites without maxmemory": {nil, "TEXT NOSTEM", 0, 4, 32},
+		"tags among small documents":   {nil, `TAG SEPARATOR " "`, 300, 4, 32},
 	} {
 		t.Run(name, func(t *testing.T) {
 			n := start(t, c.directives...)
-			n.run("FT.CREATE i SCHEMA t TEXT NOSTEM")
-			// In one pipeline, the writes leave the server no idle time.
-			var err error
-			for i := range writes {
-				err = errors.Join(err, n.c.Send("HSET", i%c.keys, "t", manyUniqueWords(i, words)), n.c.Send("INFO", "memory"))
+			n.run("FT.CREATE i SCHEMA t " + c.field)
+			for i := range c.smallDocuments {
+				n.run(fmt.Sprintf("HSET small%d t word", i))
 			}
-			if err = errors.Join(err, n.c.Flush(t.Context())); err != nil {
-				t.Fatal(err)
-			}
-			peak := 0
-			for range 2 * writes {
-				reply, err := n.c.Receive(t.Context())
-				if err != nil {
-					t.Fatal(err)
-				}
-				used, _ := strconv.Atoi(info.Map(reply.Text())["used_memory"])
-				peak = max(peak, used)
-			}
-			if peak == 0 || peak > c.maxBytes {
-				t.Errorf("used_memory reached %d MB, want at most %d MB", peak>>20, c.maxBytes>>20)
+			if peak := n.writeLargeDocuments(c.keys); peak == 0 || peak > c.maxMB {
+				t.Errorf("used_memory reached %d MB, want at most %d MB", peak, c.maxMB)
 			}
 			if keys, _ := strconv.Atoi(n.do("DBSIZE")); keys < 4 {
 				t.Errorf("only %d keys remain", keys)
 			}
+			if wait := regexp.MustCompile(`replica_usec=[1-9]\d*`).FindString(n.do("INFO everything")); wait != "" {
+				t.Errorf("a server without replicas reports %s", wait)
+			}
 		})
+	}
+}
+
+// A replica's clients do not wait for garbage collection, because only its master creates the garbage.
+func TestReplicaDoesNotThrottleForGC(t *testing.T) {
+	master := start(t, "repl-diskless-sync-delay 0")
+	replica := start(t, "replicaof "+strings.Replace(master.addr, ":", " ", 1), "maxmemory 8mb")
+	master.run("FT.CREATE i SCHEMA t TEXT NOSTEM", "SET ready 1")
+	redistest.Eventually(t, "the replica is in sync", func() bool { return replica.do("EXISTS ready") == "1" })
+	for i := range 15 {
+		master.run(fmt.Sprintf("HSET 0 t %q", manyUniqueWords(i, 20_000)), fmt.Sprint("SET ready ", i))
+		redistest.Eventually(t, "the replica has the write", func() bool {
+			return replica.do(`EVAL "return tonumber(redis.call('get', 'ready'))" 0`) == fmt.Sprint(i)
+		})
+	}
+	if got := replica.infoInt("repl_throttled_writes"); got != 0 {
+		t.Errorf("the replica has delayed %d scripts", got)
 	}
 }
 

@@ -33,8 +33,8 @@ type Set struct {
 
 	queryBytes  int64 // memory held by the rows of running aggregations and cursors
 	counts      struct{ queries, timedOut, refused int64 }
-	gcDebt      gcDebt
-	passive     bool // the server may not delete keys; see trackRole
+	gcDebt      time.Duration // see pacing.go
+	passive     bool          // the server may not delete keys; see trackRole
 	activeSince time.Duration
 
 	dictionaries    map[string]*search.Dictionary // FT.SPELLCHECK dictionaries
@@ -165,10 +165,10 @@ func (s *Set) indexChangedKeys(more func() bool) (done bool) {
 				s.reindex(ix, key)
 				took := s.host.Mono() - began
 				ix.indexingTime += took
-				s.gcDebt.add(took)
+				s.gcDebt += gcFactor * took
 			}
 		}
-		s.forgiveGCDebt()
+		s.limitGCDebt()
 		if left := len(k.ends) - k.next; left > 0 && left < maxChangedKeys && !more() {
 			return false
 		}
@@ -177,14 +177,14 @@ func (s *Set) indexChangedKeys(more func() bool) (done bool) {
 
 // Busy reports whether background work is pending, in which case the event loop must not sleep.
 func (s *Set) Busy() bool {
-	return s.Throttled() || (s.On() && (s.Behind() || slices.ContainsFunc(s.all, func(ix *index) bool {
+	return s.gcIsOverdue() || (s.On() && (s.Behind() || slices.ContainsFunc(s.all, func(ix *index) bool {
 		return ix.scanning || ix.Unlinked() || s.hasGCWork(ix) || ix.Sparse()
 	})))
 }
 
 // Step runs one time slice of background work: index builds, graph insertion and garbage collection.
 func (s *Set) Step() {
-	s.payGCDebt()
+	s.payOverdueGCDebt()
 	if !s.On() {
 		return
 	}

@@ -20,6 +20,9 @@ func (s *Set) trackRole() {
 	if passive || s.passive {
 		s.activeSince = s.host.Mono()
 	}
+	if s.passive && !passive { // the writers of a new master do not pay for those of the old one
+		s.gcDebt = 0
+	}
 	s.passive = passive
 }
 

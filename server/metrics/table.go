@@ -70,7 +70,7 @@ func table() map[string][]fieldMetric {
 	put("master_last_io_seconds_ago", web.Gauge(prefix+"master_last_io_seconds", "Time since data was last received from the master."), parseNonNegative)
 	gauge("master_sync_in_progress", "master_sync_in_progress", "1 while this replica is receiving a full sync.")
 	put("master_link_down_since_seconds", web.Gauge(prefix+"master_link_down_seconds", "Time since the link to the master went down."), parseNonNegative)
-	counter("repl_throttled_writes", "throttled_writes_total", "Writes that waited for a lagging replica (repl-flow-control).")
+	counter("repl_throttled_writes", "throttled_writes_total", "Writes that waited for a lagging replica (repl-flow-control), for disk space or for a search index.")
 	counter("sync_full", "full_synchronizations_total", "Full syncs served to replicas.")
 	counter("sync_partial_ok", "partial_synchronizations_total", "Partial resyncs accepted from replicas.")
 

@@ -32,6 +32,7 @@ type documents struct {
 	counts      []uint16 // live documents per page
 	liveBitmaps []uint32 // bitmap references; 0 if the ID range has no live documents
 	lengths     columns  // weighted word count of each document, for scoring
+	postings    columns  // posting count of each document, for estimating garbage
 	next        uint32   // next ID to assign
 	live        int
 	pagesInUse  int // pages with live documents
@@ -40,10 +41,12 @@ type documents struct {
 	length float64 // total length of live documents
 
 	deadLength float64 // total length of deleted or replaced documents
+	// Only text has a length, so the share of garbage in other fields is estimated from their postings.
+	livePostings, deadPostings float64
 }
 
 func newDocuments(m *arena, seed maphash.Seed) *documents {
-	d := &documents{mem: m, seed: seed, lengths: columns{mem: m}}
+	d := &documents{mem: m, seed: seed, lengths: columns{mem: m}, postings: columns{mem: m}}
 	d.keys = keyStore{mem: m, alive: d.alive, groupBuf: make([]byte, 0, 64)}
 	d.byKey = hashTable{mem: m, hash: func(entry uint32) uint32 { return d.hash(d.key(entry - 1)) }}
 	return d
@@ -117,6 +120,7 @@ func (d *documents) add(key []byte, hash uint32) uint32 {
 func (d *documents) unlink(n uint32) {
 	d.byKey.remove(n + 1)
 	d.length -= d.lengths.get(n)
+	d.livePostings -= d.postings.get(n)
 	if d.live--; d.live == 0 {
 		d.length = 0 // discard accumulated rounding error
 	}
@@ -130,6 +134,7 @@ func (d *documents) remove(n uint32) {
 	d.keys.remove(n, bits.OnesCount32(uint32(*word>>(n&63&^(groupDocs-1)))))
 	d.dead++
 	d.deadLength += d.lengths.get(n)
+	d.deadPostings += d.postings.get(n)
 	d.counts[n>>docsShift]--
 	if n>>docsShift != d.next>>docsShift {
 		d.dropEmpty(n)
@@ -144,6 +149,7 @@ func (d *documents) dropEmpty(n uint32) {
 	}
 	d.keys.dropPage(i)
 	d.lengths.dropPage(i)
+	d.postings.dropPage(i)
 	d.pagesInUse--
 	const pages = liveBitmapDocs / pageDocs
 	first := n >> liveBitmapShift * pages
@@ -154,7 +160,7 @@ func (d *documents) dropEmpty(n uint32) {
 	d.liveBitmaps[n>>liveBitmapShift] = 0
 }
 
-// memory returns the size of the keys and lengths in bytes, excluding byKey.
+// memory returns the size of the keys, lengths and posting counts in bytes, excluding byKey.
 func (d *documents) memory() int64 {
-	return d.keys.bytes + d.keys.heap + d.lengths.bytes
+	return d.keys.bytes + d.keys.heap + d.lengths.bytes + d.postings.bytes
 }

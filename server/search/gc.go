@@ -8,16 +8,17 @@ import (
 // gcState tracks an incremental garbage collection (GC) cycle, which removes dead documents from all
 // posting lists.
 type gcState struct {
-	active      bool
-	dead        int     // deleted or replaced documents at the start of the cycle
-	deadLength  float64 // total length of the documents counted in dead
-	freed       int64   // bytes freed so far
-	work        int     // lists and blocks processed since the last time check
-	bucket      uint32  // current bucket of the term hash table
-	slot        int     // current slot in that bucket
-	term        uint32  // reference of the term in that slot
-	field, span int     // position in the numeric indexes
-	from        uint32  // document ID at which to resume the current list
+	active       bool
+	dead         int     // deleted or replaced documents at the start of the cycle
+	deadLength   float64 // total length of the documents counted in dead
+	deadPostings float64 // their total number of postings
+	freed        int64   // bytes freed so far
+	work         int     // lists and blocks processed since the last time check
+	bucket       uint32  // current bucket of the term hash table
+	slot         int     // current slot in that bucket
+	term         uint32  // reference of the term in that slot
+	field, span  int     // position in the numeric indexes
+	from         uint32  // document ID at which to resume the current list
 }
 
 // Collected holds cumulative garbage collection statistics.
@@ -41,7 +42,10 @@ func (ix *Index) deadRatio() float64 {
 	if d.dead == 0 {
 		return 0
 	}
-	return max(float64(d.dead)/float64(d.dead+d.live), d.deadLength/max(d.deadLength+d.length, 1))
+	byCount := float64(d.dead) / float64(d.dead+d.live)
+	byLength := d.deadLength / max(d.deadLength+d.length, 1)
+	byPostings := d.deadPostings / max(d.deadPostings+d.livePostings, 1)
+	return max(byCount, byLength, byPostings)
 }
 
 // garbage estimates how many bytes a GC cycle would free.
@@ -86,7 +90,7 @@ func (ix *Index) Reclaim(all bool) (pending int64) {
 }
 
 func (ix *Index) startGC() {
-	ix.gc = gcState{active: true, dead: ix.docs.dead, deadLength: ix.docs.deadLength}
+	ix.gc = gcState{active: true, dead: ix.docs.dead, deadLength: ix.docs.deadLength, deadPostings: ix.docs.deadPostings}
 }
 
 // resetIfEmpty frees all memory of an index with no documents or snapshots, and reports whether it did.
@@ -157,6 +161,7 @@ func (ix *Index) Clean(more func() bool) (unfinished bool) {
 	}
 	ix.docs.dead -= c.dead
 	ix.docs.deadLength -= c.deadLength
+	ix.docs.deadPostings -= c.deadPostings
 	ix.Collected.Cycles++
 	c.active = false
 	return false

@@ -250,10 +250,13 @@ func (ix *Index) Put(key []byte, doc *Document) error {
 	if doc.Language != "" {
 		ix.language = doc.Language
 	}
-	length := 0.0
+	length, postingsBefore := 0.0, ix.mem.postings
 	for i := range ix.Fields {
 		length += ix.add(n, i, &doc.Values[i])
 	}
+	postings := float64(max(ix.mem.postings-postingsBefore, 0)) // splitting a numeric bucket drops dead ones
+	ix.docs.postings.store(n, postings)
+	ix.docs.livePostings += postings
 	ix.docs.lengths.store(n, length)
 	ix.docs.length += length
 	if doc.Score != ix.Score {
