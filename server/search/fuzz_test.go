@@ -2,6 +2,7 @@ package search
 
 import (
 	"errors"
+	"runtime"
 	"testing"
 	"time"
 
@@ -29,6 +30,8 @@ func FuzzQuery(f *testing.F) {
 		if dialect2 {
 			o.Dialect = 2
 		}
+		runtime.LockOSThread() // CPU time is measured per thread
+		defer runtime.UnlockOSThread()
 		began := growth.ThreadTime()
 		q, err := ParseQuery([]byte(text), ix, o)
 		if err != nil {
