@@ -26,7 +26,7 @@ func (s *Server) conditions(want admission.State) admission.State {
 		admission.GateExpired.If(s.gate.Expired()) |
 		admission.Busy.If(s.scripts.busy.on) |
 		admission.Restoring.If(s.restores.Running()) |
-		admission.Throttled.If((len(s.throttle.waiting) > 0 && s.throttle.admitted == nil) || s.throttled())
+		s.throttleConditions()
 	if s.loads.Active() {
 		state |= admission.Loading.If(!s.loads.Serving()) | admission.AsyncLoading.If(s.loads.Serving())
 	}
@@ -92,6 +92,7 @@ var (
 	errPostponed       = errors.New("postponed until a pause ends")
 	errAwaitsSentinels = errors.New("postponed until the sentinels end a script or send the quarantine")
 	errThrottled       = errors.New("postponed while writers are throttled")
+	errAwaitsIndexes   = errors.New("postponed until the search indexes have collected their garbage")
 	errStaleWriter     = errors.New("writer of a former master")
 )
 
@@ -127,6 +128,7 @@ func (c *session) admit(cmd *command.Command, args [][]byte, retried bool) error
 		return nil
 	}
 	request := c.describeCommand(cmd, args, retried)
+	request.MayWriteDocuments = state.Has(admission.IndexGarbage) && flags&(command.Write|command.MayReplicate) != 0 && c.mayWriteDocuments(cmd, args)
 	return c.verdictError(request.Decide(state), cmd)
 }
 
@@ -185,6 +187,8 @@ func (c *session) verdictError(v admission.Verdict, cmd *command.Command) error 
 		return nil
 	case v.Condition == admission.Throttled:
 		return errThrottled
+	case v.Condition == admission.IndexGarbage:
+		return errAwaitsIndexes
 	case v.Outcome == admission.Wait:
 		return errPostponed
 	case v.Condition == admission.Busy && c.awaitsScript():

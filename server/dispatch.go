@@ -46,8 +46,8 @@ func (c *session) run(args [][]byte) {
 	if c == s.master && err != errPostponed && s.haltsStream(cmd, args, err) {
 		return
 	}
-	if err == errThrottled {
-		c.awaitTurn()
+	if err == errThrottled || err == errAwaitsIndexes {
+		c.awaitTurn(err == errAwaitsIndexes)
 		return
 	}
 	if s.sched.slow.Active() && err == nil && c.awaitsSlowTurn(cmd, args) {

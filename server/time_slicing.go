@@ -53,7 +53,7 @@ func (s *Server) stepSliced() {
 	if len(s.sliced) == 0 {
 		return
 	}
-	more := s.loop.Within(workSlice)
+	more := s.loop.Within(max(workSlice, s.indexes.GCSlice())) // or queries would time out behind the collection
 	for keepGoing := true; keepGoing && s.hasSlicedWork(); keepGoing = more() {
 		w := s.sliced[0]
 		s.sliced = append(s.sliced[1:], w)

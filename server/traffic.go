@@ -99,7 +99,7 @@ func (c *session) timeRequest(kind info.RequestKind, start time.Duration) {
 		return
 	}
 	terms := info.Terms{Queue: max(start-c.arrivedAt, 0), Execution: s.cmdMono - start}
-	if s.throttle.admitted == c && !s.throttle.forIndexes {
+	if w := s.throttle.admitted; w.c == c && !w.forIndexes {
 		terms.Queue, terms.Replica = 0, terms.Queue
 	}
 	s.requests.follow(timedRequest{Sample: traffic.Sample{Kind: kind, Weight: weight, Terms: terms}, c: c, replyEnd: c.outputPosition(), at: s.cmdMono})

@@ -122,8 +122,8 @@ func (s *Set) Building() (n int) {
 
 var errPoisoned = errors.New("Internal error while indexing the document, see the log file")
 
-// reindex makes an index reflect the current value of a key.
-func (s *Set) reindex(ix *index, key []byte) {
+// reindex makes an index reflect the current value of a key. It reports whether it has written a document.
+func (s *Set) reindex(ix *index, key []byte) (written bool) {
 	defer s.containPanic(ix, key)
 	e, exists := s.space.DB(DB).Stored(key)
 	next := int64(keyspace.NoExpire)
@@ -134,13 +134,13 @@ func (s *Set) reindex(ix *index, key []byte) {
 	case !exists:
 		delete(ix.poisoned, string(key))
 		ix.Delete(key)
-		return
+		return false
 	case ix.poisoned[string(key)]:
 		ix.Fail(key, errPoisoned)
-		return
+		return false
 	case !s.readDocument(ix, e):
 		ix.Delete(key)
-		return
+		return false
 	}
 	_ = ix.Put(key, &s.doc) // FT.INFO reports failures
 	if ix.Temporary > 0 {
@@ -150,6 +150,7 @@ func (s *Set) reindex(ix *index, key []byte) {
 		s.log.Info().Str("index", ix.name).Msg("Rebuilding a search index that ran out of document IDs after four billion updates")
 		s.rebuild(ix)
 	}
+	return true
 }
 
 // containPanic turns a panic while indexing a key into an indexing failure. Otherwise the document

@@ -1,14 +1,18 @@
 package indexes_test
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/vedette-ha/vedette/internal/info"
+	"github.com/vedette-ha/vedette/internal/proxymsg"
 	"github.com/vedette-ha/vedette/internal/testsupport/redistest"
 )
 
@@ -67,24 +71,35 @@ func TestIndexMemoryIsReturned(t *testing.T) {
 	redistest.Eventually(t, "the index memory is freed", func() bool { return n.infoInt("mem_search_indexes") < headroom/8 })
 }
 
+// pipeline sends all commands before it reads their replies, and returns those as text.
+func (n *server) pipeline(commands [][]any) (replies []string) {
+	n.t.Helper()
+	var err error
+	for _, args := range commands {
+		err = errors.Join(err, n.c.Send(args...))
+	}
+	err = errors.Join(err, n.c.Flush(n.t.Context()))
+	for range commands {
+		reply, failed := n.c.Receive(n.t.Context())
+		replies, err = append(replies, reply.Text()), errors.Join(err, failed)
+	}
+	if err != nil {
+		n.t.Error(err)
+	}
+	return replies
+}
+
 // writeLargeDocuments writes 50 documents, with about 1 MB of postings each, to the given number of keys.
 // It uses one pipeline, which leaves the server no idle time. It returns the highest used_memory in MB.
 func (n *server) writeLargeDocuments(keys int) (peak int) {
 	n.t.Helper()
 	const writes, words = 50, 20_000
-	var err error
+	var commands [][]any
 	for i := range writes {
-		err = errors.Join(err, n.c.Send("HSET", i%keys, "t", manyUniqueWords(i, words)), n.c.Send("INFO", "memory"))
+		commands = append(commands, []any{"HSET", i % keys, "t", manyUniqueWords(i, words)}, []any{"INFO", "memory"})
 	}
-	if err = errors.Join(err, n.c.Flush(n.t.Context())); err != nil {
-		n.t.Fatal(err)
-	}
-	for range 2 * writes {
-		reply, err := n.c.Receive(n.t.Context())
-		if err != nil {
-			n.t.Fatal(err)
-		}
-		used, _ := strconv.Atoi(info.Map(reply.Text())["used_memory"])
+	for _, reply := range n.pipeline(commands) {
+		used, _ := strconv.Atoi(info.Map(reply)["used_memory"])
 		peak = max(peak, used>>20)
 	}
 	return peak
@@ -119,6 +134,78 @@ func TestWritersCannotOutpaceGC(t *testing.T) {
 			}
 		})
 	}
+}
+
+// Transactions and scripts wait for garbage collection like a plain write, even if a script declares no key.
+func TestEveryWriterOfDocumentsWaitsForGC(t *testing.T) {
+	for name, commands := range map[string][][]any{
+		"transaction":           {{"MULTI"}, {"SET", "k", "v"}, {"HINCRBY", "doc", "n", 1}, {"EXEC"}},
+		"script":                {{"EVAL", "return redis.call('HINCRBY', 'doc', 'n', 1)", 0}},
+		"from another database": {{"SELECT", 1}, {"COPY", "draft", "doc", "DB", 0, "REPLACE"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			n := start(t, "maxmemory 48mb")
+			n.run("FT.CREATE i PREFIX 1 doc SCHEMA t TEXT NOSTEM n NUMERIC")
+			// One collection of this document's postings takes several time slices.
+			n.pipeline([][]any{{"HSET", "doc", "t", manyUniqueWords(0, 400_000)}, {"COPY", "doc", "draft", "DB", 1}})
+			if n.pipeline(slices.Repeat(commands, 4)); n.infoInt("repl_throttled_writes") == 0 {
+				t.Error("no write has waited")
+			}
+		})
+	}
+}
+
+// The allowance for garbage is shared, so that many indexes cannot multiply it.
+func TestIndexesShareTheGarbageAllowance(t *testing.T) {
+	const indexes, maxMB = 10, 26
+	n := start(t, "maxmemory 48mb")
+	for i := range indexes {
+		n.run(fmt.Sprintf("FT.CREATE i%d PREFIX 1 %[1]d SCHEMA t TEXT NOSTEM", i))
+	}
+	if peak := n.writeLargeDocuments(indexes); peak == 0 || peak > maxMB {
+		t.Errorf("used_memory reached %d MB, want at most %d MB", peak, maxMB)
+	}
+}
+
+// While a writer of documents waits for garbage collection, writes that cannot add garbage pass it.
+func TestOnlyWritersOfDocumentsWaitForGC(t *testing.T) {
+	n := start(t, "maxmemory 24mb")
+	n.run("FT.CREATE i PREFIX 8 0 1 2 3 4 5 6 7 SCHEMA t TEXT NOSTEM")
+	other := connect(t, n.addr)
+	untried := []string{"SET k v", "HSET h t word", "PUBLISH c m", "MULTI; SET k v; EXEC", "FT.DICTADD d word", "PING " + proxymsg.ProbeRequest}
+	for range 20 { // each wait is short, so a slow client can miss many
+		ctx, stop := context.WithCancel(t.Context())
+		var others sync.WaitGroup
+		others.Go(func() {
+			for len(untried) > 0 && ctx.Err() == nil {
+				if other.passesWaitingWriter(untried[0]) {
+					untried = untried[1:]
+				}
+			}
+		})
+		n.writeLargeDocuments(8)
+		stop()
+		if others.Wait(); len(untried) == 0 {
+			return
+		}
+	}
+	t.Errorf("%s never passed the waiting writer", untried[0])
+}
+
+// passesWaitingWriter runs commands, separated by semicolons. It reports whether one other client waited
+// throughout, and no further write had to.
+func (n *server) passesWaitingWriter(commands string) bool {
+	var pipeline [][]any
+	for line := range strings.SplitSeq("INFO replication;"+commands+";INFO replication", ";") {
+		var args []any
+		for word := range strings.FieldsSeq(line) {
+			args = append(args, word)
+		}
+		pipeline = append(pipeline, args)
+	}
+	replies := n.pipeline(pipeline)
+	before, after := info.Map(replies[0]), info.Map(replies[len(replies)-1])
+	return before["repl_throttled_clients"] == "1" && after["repl_throttled_writes"] == before["repl_throttled_writes"]
 }
 
 // A replica's clients do not wait for garbage collection, because only its master creates the garbage.

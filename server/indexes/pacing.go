@@ -1,12 +1,9 @@
 package indexes
 
-import (
-	"slices"
-	"time"
-)
+import "time"
 
-// This file keeps writers from creating garbage faster than the indexes collect it. Indexing adds to
-// Set.gcDebt, and garbage collection pays it. The debt exceeds gcSlice only while an index is outpaced.
+// This file keeps writers from creating garbage faster than the indexes collect it. Indexing a document adds
+// to Set.gcDebt, and garbage collection pays it. The debt exceeds gcSlice only while an index is outpaced.
 
 const (
 	// gcFactor is how much garbage collection time each unit of indexing time adds to the debt.
@@ -14,39 +11,59 @@ const (
 	// gcSlice limits one payment. Writers wait while more than this is owed.
 	gcSlice = 8 * time.Millisecond
 
-	// An index may always have minGarbageAllowance bytes of garbage, unless that exceeds
-	// maxmemory/garbageAllowanceDivisor.
+	// An index may have as much garbage as live postings, or minGarbageAllowance bytes if that is more. All
+	// indexes together may have maxmemory/garbageAllowanceDivisor.
 	minGarbageAllowance, garbageAllowanceDivisor = 16 << 20, 8
 )
 
-// garbageAllowance returns how many bytes of garbage an index may have before writers wait for its collection.
-func garbageAllowance(liveBytes int64, maxMemory uint64) int64 {
-	allowance := max(liveBytes, minGarbageAllowance)
-	if maxMemory == 0 {
-		return allowance
-	}
-	return min(allowance, int64(maxMemory/garbageAllowanceDivisor))
+// garbageUse is the estimated size of posting lists in bytes.
+type garbageUse struct {
+	garbage, live int64 // of one index
+	totalGarbage  int64 // of all indexes
 }
 
-// Throttled reports whether writers must wait for garbage collection. The wait is proportional to the time that
-// their documents took to index, so a mass deletion or expiry does not block them for a whole cycle. It is false
-// on a replica, whose clients do not create the garbage.
+// exceedsAllowance reports whether an index has so much garbage that writers should wait for its collection.
+func (u garbageUse) exceedsAllowance(maxMemory uint64) bool {
+	return u.garbage > max(u.live, minGarbageAllowance) || (maxMemory > 0 && u.totalGarbage > int64(maxMemory/garbageAllowanceDivisor))
+}
+
+// Throttled reports whether writers of documents must wait for garbage collection. The wait is proportional to
+// the time that the preceding documents took to index. It is false on a replica, where the master's writes
+// create the garbage.
 func (s *Set) Throttled() bool { return s.gcIsOverdue() && !s.passive }
+
+// GCSlice returns how long each [Set.Step] currently spends on overdue garbage collection.
+func (s *Set) GCSlice() time.Duration {
+	if s.gcIsOverdue() {
+		return gcSlice
+	}
+	return 0
+}
 
 func (s *Set) gcIsOverdue() bool { return s.gcDebt > gcSlice }
 
 // hasGCWork reports whether stepGC has anything to do for an index.
 func (s *Set) hasGCWork(ix *index) bool { return ix.Dirty() || s.canCompact(ix) }
 
-// isOutpaced reports whether the garbage collection of an index has fallen behind.
-func (s *Set) isOutpaced(ix *index) bool {
-	garbage, live := ix.GarbageAndLive()
-	return garbage > garbageAllowance(live, s.cfg.MaxMemory) && s.hasGCWork(ix)
+// outpaced returns the indexes whose garbage collection has fallen behind.
+func (s *Set) outpaced() (behind []*index) {
+	var use garbageUse
+	for _, ix := range s.all {
+		garbage, _ := ix.GarbageAndLive()
+		use.totalGarbage += garbage
+	}
+	for _, ix := range s.all {
+		use.garbage, use.live = ix.GarbageAndLive()
+		if use.exceedsAllowance(s.cfg.MaxMemory) && s.hasGCWork(ix) {
+			behind = append(behind, ix)
+		}
+	}
+	return behind
 }
 
 // limitGCDebt drops the overdue part of the debt, unless an index is outpaced.
 func (s *Set) limitGCDebt() {
-	if s.gcIsOverdue() && (s.host.Loading() || !slices.ContainsFunc(s.all, s.isOutpaced)) {
+	if s.gcIsOverdue() && (s.host.Loading() || len(s.outpaced()) == 0) {
 		s.gcDebt = gcSlice
 	}
 }
@@ -68,10 +85,8 @@ func (s *Set) payOverdueGCDebt() {
 		return
 	}
 	began, more := s.host.Mono(), s.timeSlice(gcSlice)
-	for _, ix := range s.all {
-		if s.isOutpaced(ix) {
-			s.stepGC(ix, more)
-		}
+	for _, ix := range s.outpaced() {
+		s.stepGC(ix, more)
 	}
 	s.gcDebt = max(s.gcDebt-(s.host.Mono()-began), 0)
 }

@@ -117,12 +117,19 @@ func (s *Set) Touch(db int, key []byte) {
 	for _, ix := range s.dropped {
 		s.excludeFromDrop(ix, key)
 	}
+	if s.Covers(key) {
+		s.changed.add(key)
+	}
+}
+
+// Covers reports whether a key has the prefix of any index.
+func (s *Set) Covers(key []byte) bool {
 	for _, ix := range s.all {
 		if ix.Wants(key) {
-			s.changed.add(key)
-			return
+			return true
 		}
 	}
+	return false
 }
 
 const (
@@ -162,10 +169,12 @@ func (s *Set) indexChangedKeys(more func() bool) (done bool) {
 		for _, ix := range s.all {
 			if ix.Wants(key) {
 				began := s.host.Mono()
-				s.reindex(ix, key)
+				written := s.reindex(ix, key)
 				took := s.host.Mono() - began
 				ix.indexingTime += took
-				s.gcDebt += gcFactor * took
+				if written { // deletions alone cannot make an index grow
+					s.gcDebt += gcFactor * took
+				}
 			}
 		}
 		s.limitGCDebt()

@@ -30,10 +30,11 @@ func TestColumnsAgree(t *testing.T) {
 	const (
 		ofClient State = 1<<InMulti | 1<<Subscribed | 1<<ReceiveOnly
 		implied  State = 1<<GateExpired | 1<<ReadOnly // by Gated and Replica
+		ofKeys   State = 1 << IndexGarbage            // a probe writes no document
 	)
-	pauses := columns[Write].wait &^ (1 << Throttled)
+	pauses := columns[Write].wait &^ (1<<Throttled | ofKeys)
 	for claim, missing := range map[string]State{
-		"a probe notices what stops a write":         Write.Obstacles() &^ (Probe.Obstacles() | Ping.Obstacles() | ofClient | implied),
+		"a probe notices what stops a write":         Write.Obstacles() &^ (Probe.Obstacles() | Ping.Obstacles() | ofClient | implied | ofKeys),
 		"a probe notices what fails /primary":        Primary.Obstacles() &^ Probe.Obstacles(),
 		"a script cannot write what a client cannot": columns[Write].refuse &^ (columns[MayWrite].refuse | columns[ScriptWrite].refuse),
 		"documents stay while expired keys do":       Expiry.Obstacles() &^ IndexDrop.Obstacles(),

@@ -17,6 +17,8 @@ type Command struct {
 	Probe        bool // a proxy's write probe that no condition refuses
 	Queued       bool // it would only join a transaction
 	Retried      bool // it has been admitted before, and was blocked since
+	// MayWriteDocuments is set if it could change a key of a search index. Only IndexGarbage needs it.
+	MayWriteDocuments bool
 
 	FromMaster, FromReplica, FromSentinel bool
 	Supervised                            bool // sentinels supervise the server
@@ -96,6 +98,7 @@ const (
 	duringRestore                // SYNC, PSYNC, DATASET, and commands with the loading flag or without the admin flag
 	keylessScripts               // EVAL and FCALL with no-writes
 	unthrottled                  // Sentinels, replication links, queueing in MULTI, and commands that were blocked
+	addingNoGarbage              // As for Throttled; also commands that run no script or module, and write no key with an index's prefix
 	duringWritePause             // Replicas, hello messages, and the master's commands that change nothing
 	duringFullPause              // As for PauseSilent; also hello messages, and a sentinel's PING and INFO
 	duringSilentPause            // Replicas, AUTH, HELLO and CLIENT UNPAUSE
@@ -131,6 +134,8 @@ func (c *Command) has(e exemption) bool {
 		return c.Flags&(replicated|frontend.ReadOnly) == 0
 	case unthrottled:
 		return c.Control || c.Queued || c.Retried
+	case addingNoGarbage:
+		return c.has(unthrottled) || !c.MayWriteDocuments
 	case duringWritePause:
 		return c.FromReplica || c.Hello || c.Flags&replicated == 0
 	case duringFullPause: // otherwise the sentinels would report the server down

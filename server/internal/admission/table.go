@@ -73,7 +73,8 @@ const (
 	HandingOver                   // A sentinel has paused this master for a planned failover
 	ShuttingDown                  // A shutdown is waiting for replicas or a successor
 	SlotsMoving                   // A slot is being migrated, or is open
-	Throttled                     // Writers wait for a lagging replica (repl-flow-control), for an AOF rewrite that frees disk space, or for the garbage collection of a search index
+	Throttled                     // Writers wait for a lagging replica (repl-flow-control), or for an AOF rewrite that frees disk space
+	IndexGarbage                  // Writers of documents wait for the garbage collection of a search index
 	Paused                        // A failover, a shutdown, MIGRATE or the startup gate has paused writes
 	RestorePause                  // A restore has paused writes
 	PauseWrite                    // CLIENT PAUSE WRITE is in effect
@@ -140,6 +141,7 @@ var table = [numConditions][numActivities]Outcome{
 	ShuttingDown: {__, __, __, __, __, __, __, __, __, __, __, __, __, __, __, __, __, no, __, __, __, __},
 	SlotsMoving:  {__, __, __, __, __, __, __, __, __, __, __, __, __, __, __, __, __, no, __, __, __, __},
 	Throttled:    {__, wt, wt, wt, __, __, __, __, __, __, __, __, __, __, __, __, __, __, __, wt, __, __},
+	IndexGarbage: {__, wt, wt, __, __, __, __, __, __, __, __, __, __, __, __, __, __, __, __, __, __, __},
 	Paused:       {__, wt, wt, wt, __, __, __, __, __, wt, wt, wt, wt, __, wt, __, wt, no, __, no, __, __},
 	RestorePause: {__, wt, wt, wt, __, __, __, __, __, wt, wt, wt, wt, __, wt, __, wt, __, __, no, __, __},
 	PauseWrite:   {__, wt, wt, wt, __, __, wt, __, __, wt, wt, wt, wt, __, wt, __, wt, no, __, no, __, __},
@@ -187,6 +189,7 @@ var rules = [numConditions]rule{
 	ShuttingDown: {err: errors.New("the server is shutting down")},
 	SlotsMoving:  {err: errors.New("a slot is being migrated or is open")},
 	Throttled:    {except: unthrottled},
+	IndexGarbage: {except: addingNoGarbage},
 	Paused:       {err: errPaused, errFor: pauseReports, except: duringWritePause},
 	RestorePause: {err: errPaused, except: duringWritePause},
 	PauseWrite:   {err: errPaused, errFor: pauseReports, except: duringWritePause},

@@ -22,7 +22,7 @@ const maxErrorKinds = 128
 type Counters struct {
 	Lookups command.Lookups
 
-	ThrottledWrites uint64        // writes postponed by the condition admission.Throttled
+	ThrottledWrites uint64        // writes postponed by the conditions admission.Throttled and IndexGarbage
 	ThrottledTime   time.Duration // total time during which a write was waiting
 
 	Connections, RejectedConns    uint64
