@@ -136,6 +136,15 @@ func TestWritersCannotOutpaceGC(t *testing.T) {
 	}
 }
 
+// startWithHugeDocument starts a server that indexes the key doc. A small change to it exceeds the allowance for
+// garbage, and takes several time slices to collect.
+func startWithHugeDocument(t *testing.T) *server {
+	n := start(t, "maxmemory 48mb")
+	n.run("FT.CREATE i PREFIX 1 doc SCHEMA t TEXT NOSTEM n NUMERIC")
+	n.pipeline([][]any{{"HSET", "doc", "t", manyUniqueWords(0, 400_000)}})
+	return n
+}
+
 // Transactions and scripts wait for garbage collection like a plain write, even if a script declares no key.
 func TestEveryWriterOfDocumentsWaitsForGC(t *testing.T) {
 	for name, commands := range map[string][][]any{
@@ -144,11 +153,10 @@ func TestEveryWriterOfDocumentsWaitsForGC(t *testing.T) {
 		"from another database": {{"SELECT", 1}, {"COPY", "draft", "doc", "DB", 0, "REPLACE"}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			n := start(t, "maxmemory 48mb")
-			n.run("FT.CREATE i PREFIX 1 doc SCHEMA t TEXT NOSTEM n NUMERIC")
-			// One collection of this document's postings takes several time slices.
-			n.pipeline([][]any{{"HSET", "doc", "t", manyUniqueWords(0, 400_000)}, {"COPY", "doc", "draft", "DB", 1}})
-			if n.pipeline(slices.Repeat(commands, 4)); n.infoInt("repl_throttled_writes") == 0 {
+			n := startWithHugeDocument(t)
+			n.run("COPY doc draft DB 1")
+			n.pipeline(slices.Repeat(commands, 4))
+			if n.infoInt("repl_throttled_writes") == 0 {
 				t.Error("no write has waited")
 			}
 		})
@@ -169,8 +177,7 @@ func TestIndexesShareTheGarbageAllowance(t *testing.T) {
 
 // While a writer of documents waits for garbage collection, writes that cannot add garbage pass it.
 func TestOnlyWritersOfDocumentsWaitForGC(t *testing.T) {
-	n := start(t, "maxmemory 24mb")
-	n.run("FT.CREATE i PREFIX 8 0 1 2 3 4 5 6 7 SCHEMA t TEXT NOSTEM")
+	n := startWithHugeDocument(t)
 	other := connect(t, n.addr)
 	untried := []string{"SET k v", "HSET h t word", "PUBLISH c m", "MULTI; SET k v; EXEC", "FT.DICTADD d word", "PING " + proxymsg.ProbeRequest}
 	for range 20 { // each wait is short, so a slow client can miss many
@@ -183,9 +190,10 @@ func TestOnlyWritersOfDocumentsWaitForGC(t *testing.T) {
 				}
 			}
 		})
-		n.writeLargeDocuments(8)
+		n.pipeline(slices.Repeat([][]any{{"HINCRBY", "doc", "n", 1}}, 4))
 		stop()
-		if others.Wait(); len(untried) == 0 {
+		others.Wait()
+		if len(untried) == 0 {
 			return
 		}
 	}

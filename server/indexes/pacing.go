@@ -32,13 +32,8 @@ func (u garbageUse) exceedsAllowance(maxMemory uint64) bool {
 // create the garbage.
 func (s *Set) Throttled() bool { return s.gcIsOverdue() && !s.passive }
 
-// GCSlice returns how long each [Set.Step] currently spends on overdue garbage collection.
-func (s *Set) GCSlice() time.Duration {
-	if s.gcIsOverdue() {
-		return gcSlice
-	}
-	return 0
-}
+// GCSlice returns how much time the latest [Set.Step] has given to overdue garbage collection.
+func (s *Set) GCSlice() time.Duration { return s.gcPaid }
 
 func (s *Set) gcIsOverdue() bool { return s.gcDebt > gcSlice }
 
@@ -80,6 +75,7 @@ func (s *Set) takeSmallGCDebt() time.Duration {
 
 // payOverdueGCDebt runs one time slice of the garbage collection that writers wait for.
 func (s *Set) payOverdueGCDebt() {
+	s.gcPaid = 0
 	s.limitGCDebt()
 	if !s.gcIsOverdue() {
 		return
@@ -88,5 +84,6 @@ func (s *Set) payOverdueGCDebt() {
 	for _, ix := range s.outpaced() {
 		s.stepGC(ix, more)
 	}
-	s.gcDebt = max(s.gcDebt-(s.host.Mono()-began), 0)
+	took := s.host.Mono() - began
+	s.gcDebt, s.gcPaid = max(s.gcDebt-took, 0), min(took, gcSlice)
 }

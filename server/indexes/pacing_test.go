@@ -48,43 +48,79 @@ func (h slowHost) Mono() time.Duration {
 	return *h.now
 }
 
-// A mass expiry or deletion leaves garbage, but it cannot go on forever, so no writer has to wait for it.
-func TestDeletionsDoNotThrottleWriters(t *testing.T) {
-	const documents = 100
+// pacedIndex is an index of 100 JSON documents on a slow host, whose garbage exceeds its allowance easily.
+type pacedIndex struct {
+	*Set
+	t *testing.T
+}
+
+func newPacedIndex(t *testing.T) pacedIndex {
 	space, log, cfg := keyspace.New(keyspace.Options{Databases: 1}), zerolog.Nop(), config.New()
-	defer space.Close()
+	t.Cleanup(space.Close)
 	cfg.MaxMemory = 1 << 20
-	s := New(slowHost{now: new(time.Duration)}, space, cfg, &log)
-	defer s.Clear()
-	if err := s.Define(bytes.Fields([]byte("FT.CREATE i ON JSON SCHEMA $.t TEXT"))); err != nil {
+	p := pacedIndex{New(slowHost{now: new(time.Duration)}, space, cfg, &log), t}
+	t.Cleanup(p.Clear)
+	if err := p.Define(bytes.Fields([]byte("FT.CREATE i ON JSON SCHEMA $.t TEXT"))); err != nil {
 		t.Fatal(err)
 	}
-	write := func(key []byte) {
-		var words []byte
-		for i := range 200 {
-			words = fmt.Appendf(words, "d%sw%d ", key, i)
-		}
-		if err := space.DB(DB).SetBlob(key, keyspace.JSON, keyspace.Raw, fmt.Appendf(nil, `{"t":%q}`, words), keyspace.SetOpt{}); err != nil {
-			t.Fatal(err)
-		}
+	p.changeUntilThrottled(p.write)
+	p.finishWork()
+	return p
+}
+
+func (p pacedIndex) write(key []byte) {
+	var words []byte
+	for i := range 200 {
+		words = fmt.Appendf(words, "d%sw%d ", key, i)
 	}
-	throttles := func(change func(key []byte)) (throttled bool) {
-		for i := range documents {
-			key := fmt.Append(nil, i)
-			change(key)
-			s.Touch(DB, key)
-			s.Follow()
-			throttled = throttled || s.Throttled()
-		}
-		for s.Busy() {
-			s.Step()
-		}
-		return throttled
+	if err := p.space.DB(DB).SetBlob(key, keyspace.JSON, keyspace.Raw, fmt.Appendf(nil, `{"t":%q}`, words), keyspace.SetOpt{}); err != nil {
+		p.t.Fatal(err)
 	}
-	if throttles(write); !throttles(write) {
+}
+
+// changeUntilThrottled changes one document after another, and reports whether writers have to wait.
+func (p pacedIndex) changeUntilThrottled(change func(key []byte)) bool {
+	for i := 0; i < 100 && !p.Throttled(); i++ {
+		key := fmt.Append(nil, i)
+		change(key)
+		p.Touch(DB, key)
+		p.Follow()
+	}
+	return p.Throttled()
+}
+
+func (p pacedIndex) finishWork() {
+	for p.Busy() {
+		p.Step()
+	}
+}
+
+// A mass expiry or deletion leaves garbage, but it cannot go on forever, so no writer has to wait for it.
+func TestDeletionsDoNotThrottleWriters(t *testing.T) {
+	p := newPacedIndex(t)
+	if !p.changeUntilThrottled(p.write) {
 		t.Error("overwriting the documents has not throttled writers")
 	}
-	if throttles(func(key []byte) { space.DB(DB).Delete(key) }) {
+	p.finishWork()
+	if p.changeUntilThrottled(func(key []byte) { p.space.DB(DB).Delete(key) }) {
 		t.Error("deleting the documents has throttled writers")
+	}
+}
+
+// Queries get their share after each payment, including the one that ends the writers' wait.
+func TestGCSliceReportsEveryPayment(t *testing.T) {
+	p := newPacedIndex(t)
+	if !p.changeUntilThrottled(p.write) {
+		t.Fatal("overwriting the documents has not throttled writers")
+	}
+	for p.Throttled() {
+		p.Step()
+		if p.GCSlice() != gcSlice {
+			t.Errorf("got %s after a payment, want %s", p.GCSlice(), gcSlice)
+		}
+	}
+	p.Step()
+	if p.GCSlice() != 0 {
+		t.Errorf("got %s without a payment", p.GCSlice())
 	}
 }

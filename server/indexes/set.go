@@ -34,6 +34,7 @@ type Set struct {
 	queryBytes  int64 // memory held by the rows of running aggregations and cursors
 	counts      struct{ queries, timedOut, refused int64 }
 	gcDebt      time.Duration // see pacing.go
+	gcPaid      time.Duration // see GCSlice
 	passive     bool          // the server may not delete keys; see trackRole
 	activeSince time.Duration
 
