@@ -3,7 +3,7 @@ package indexes
 import "time"
 
 // This file keeps writers from creating garbage faster than the indexes collect it. Indexing a document adds
-// to Set.gcDebt, and garbage collection pays it. The debt exceeds gcSlice only while an index is outpaced.
+// to gcAccount.debt, and garbage collection pays it. The debt exceeds gcSlice only while an index is outpaced.
 
 const (
 	// gcFactor is how much garbage collection time each unit of indexing time adds to the debt.
@@ -15,6 +15,12 @@ const (
 	// indexes together may have maxmemory/garbageAllowanceDivisor.
 	minGarbageAllowance, garbageAllowanceDivisor = 16 << 20, 8
 )
+
+// gcAccount tracks the time that indexing owes to garbage collection.
+type gcAccount struct {
+	debt time.Duration
+	paid time.Duration // toward an overdue debt, in the latest Step
+}
 
 // garbageUse is the estimated size of posting lists in bytes.
 type garbageUse struct {
@@ -33,9 +39,9 @@ func (u garbageUse) exceedsAllowance(maxMemory uint64) bool {
 func (s *Set) Throttled() bool { return s.gcIsOverdue() && !s.passive }
 
 // GCSlice returns how much time the latest [Set.Step] has given to overdue garbage collection.
-func (s *Set) GCSlice() time.Duration { return s.gcPaid }
+func (s *Set) GCSlice() time.Duration { return s.gc.paid }
 
-func (s *Set) gcIsOverdue() bool { return s.gcDebt > gcSlice }
+func (s *Set) gcIsOverdue() bool { return s.gc.debt > gcSlice }
 
 // hasGCWork reports whether stepGC has anything to do for an index.
 func (s *Set) hasGCWork(ix *index) bool { return ix.Dirty() || s.canCompact(ix) }
@@ -59,7 +65,7 @@ func (s *Set) outpaced() (behind []*index) {
 // limitGCDebt drops the overdue part of the debt, unless an index is outpaced.
 func (s *Set) limitGCDebt() {
 	if s.gcIsOverdue() && (s.host.Loading() || len(s.outpaced()) == 0) {
-		s.gcDebt = gcSlice
+		s.gc.debt = gcSlice
 	}
 }
 
@@ -68,14 +74,14 @@ func (s *Set) takeSmallGCDebt() time.Duration {
 	if s.gcIsOverdue() {
 		return 0
 	}
-	debt := s.gcDebt
-	s.gcDebt = 0
+	debt := s.gc.debt
+	s.gc.debt = 0
 	return debt
 }
 
 // payOverdueGCDebt runs one time slice of the garbage collection that writers wait for.
 func (s *Set) payOverdueGCDebt() {
-	s.gcPaid = 0
+	s.gc.paid = 0
 	s.limitGCDebt()
 	if !s.gcIsOverdue() {
 		return
@@ -85,5 +91,5 @@ func (s *Set) payOverdueGCDebt() {
 		s.stepGC(ix, more)
 	}
 	took := s.host.Mono() - began
-	s.gcDebt, s.gcPaid = max(s.gcDebt-took, 0), min(took, gcSlice)
+	s.gc.debt, s.gc.paid = max(s.gc.debt-took, 0), min(took, gcSlice)
 }

@@ -33,9 +33,8 @@ type Set struct {
 
 	queryBytes  int64 // memory held by the rows of running aggregations and cursors
 	counts      struct{ queries, timedOut, refused int64 }
-	gcDebt      time.Duration // see pacing.go
-	gcPaid      time.Duration // see GCSlice
-	passive     bool          // the server may not delete keys; see trackRole
+	gc          gcAccount
+	passive     bool // the server may not delete keys; see trackRole
 	activeSince time.Duration
 
 	dictionaries    map[string]*search.Dictionary // FT.SPELLCHECK dictionaries
@@ -174,7 +173,7 @@ func (s *Set) indexChangedKeys(more func() bool) (done bool) {
 				took := s.host.Mono() - began
 				ix.indexingTime += took
 				if written { // deletions alone cannot make an index grow
-					s.gcDebt += gcFactor * took
+					s.gc.debt += gcFactor * took
 				}
 			}
 		}

@@ -21,7 +21,7 @@ func (s *Set) trackRole() {
 		s.activeSince = s.host.Mono()
 	}
 	if s.passive && !passive { // the writers of a new master do not pay for those of the old one
-		s.gcDebt = 0
+		s.gc.debt = 0
 	}
 	s.passive = passive
 }
