@@ -12,7 +12,6 @@ import (
 	"testing"
 
 	"github.com/vedette-ha/vedette/internal/info"
-	"github.com/vedette-ha/vedette/internal/proxymsg"
 	"github.com/vedette-ha/vedette/internal/testsupport/redistest"
 )
 
@@ -179,7 +178,7 @@ func TestIndexesShareTheGarbageAllowance(t *testing.T) {
 func TestOnlyWritersOfDocumentsWaitForGC(t *testing.T) {
 	n := startWithHugeDocument(t)
 	other := connect(t, n.addr)
-	untried := []string{"SET k v", "HSET h t word", "PUBLISH c m", "MULTI; SET k v; EXEC", "FT.DICTADD d word", "PING " + proxymsg.ProbeRequest}
+	untried := []string{"SET k v", "HSET h t word", "PUBLISH c m", "MULTI; SET k v; EXEC", "FT.DICTADD d word"}
 	for range 20 { // each wait is short, so a slow client can miss many
 		ctx, stop := context.WithCancel(t.Context())
 		var others sync.WaitGroup

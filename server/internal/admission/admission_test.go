@@ -30,11 +30,10 @@ func TestColumnsAgree(t *testing.T) {
 	const (
 		ofClient State = 1<<InMulti | 1<<Subscribed | 1<<ReceiveOnly
 		implied  State = 1<<GateExpired | 1<<ReadOnly // by Gated and Replica
-		ofKeys   State = 1 << IndexGarbage            // a probe writes no document
 	)
-	pauses := columns[Write].wait &^ (1<<Throttled | ofKeys)
+	pauses := columns[Write].wait &^ (1<<Throttled | 1<<IndexGarbage)
 	for claim, missing := range map[string]State{
-		"a probe notices what stops a write":         Write.Obstacles() &^ (Probe.Obstacles() | Ping.Obstacles() | ofClient | implied | ofKeys),
+		"a probe notices what stops a write":         Write.Obstacles() &^ (Probe.Obstacles() | Ping.Obstacles() | ofClient | implied),
 		"a probe notices what fails /primary":        Primary.Obstacles() &^ Probe.Obstacles(),
 		"a script cannot write what a client cannot": columns[Write].refuse &^ (columns[MayWrite].refuse | columns[ScriptWrite].refuse),
 		"documents stay while expired keys do":       Expiry.Obstacles() &^ IndexDrop.Obstacles(),
@@ -45,6 +44,14 @@ func TestColumnsAgree(t *testing.T) {
 		if missing != 0 {
 			t.Errorf("%s, except in %s", claim, constants(t, "table.go", "Condition")[missing.first()].name)
 		}
+	}
+}
+
+// An index without a prefix covers every key, so a probe that passed could hide that all writes wait.
+func TestProbeWaitsWithWritersOfDocuments(t *testing.T) {
+	probe := Command{Spec: &frontend.Spec{Name: "PING"}, Probe: true}
+	if v := probe.Decide(1 << IndexGarbage); v.Outcome != Wait {
+		t.Errorf("got %+v, want a wait", v)
 	}
 }
 

@@ -98,7 +98,7 @@ const (
 	duringRestore                // SYNC, PSYNC, DATASET, and commands with the loading flag or without the admin flag
 	keylessScripts               // EVAL and FCALL with no-writes
 	unthrottled                  // Sentinels, replication links, queueing in MULTI, and commands that were blocked
-	addingNoGarbage              // As for Throttled; also commands that run no script or module, and write no key with an index's prefix
+	addingNoGarbage              // As for Throttled; also commands that run no script or module and write no key with an index's prefix, except a probe
 	duringWritePause             // Replicas, hello messages, and the master's commands that change nothing
 	duringFullPause              // As for PauseSilent; also hello messages, and a sentinel's PING and INFO
 	duringSilentPause            // Replicas, AUTH, HELLO and CLIENT UNPAUSE
@@ -135,7 +135,7 @@ func (c *Command) has(e exemption) bool {
 	case unthrottled:
 		return c.Control || c.Queued || c.Retried
 	case addingNoGarbage:
-		return c.has(unthrottled) || !c.MayWriteDocuments
+		return c.has(unthrottled) || (!c.MayWriteDocuments && !c.Probe)
 	case duringWritePause:
 		return c.FromReplica || c.Hello || c.Flags&replicated == 0
 	case duringFullPause: // otherwise the sentinels would report the server down

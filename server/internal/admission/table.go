@@ -141,7 +141,7 @@ var table = [numConditions][numActivities]Outcome{
 	ShuttingDown: {__, __, __, __, __, __, __, __, __, __, __, __, __, __, __, __, __, no, __, __, __, __},
 	SlotsMoving:  {__, __, __, __, __, __, __, __, __, __, __, __, __, __, __, __, __, no, __, __, __, __},
 	Throttled:    {__, wt, wt, wt, __, __, __, __, __, __, __, __, __, __, __, __, __, __, __, wt, __, __},
-	IndexGarbage: {__, wt, wt, __, __, __, __, __, __, __, __, __, __, __, __, __, __, __, __, __, __, __},
+	IndexGarbage: {__, wt, wt, __, __, __, __, __, __, __, __, __, __, __, __, __, __, __, __, wt, __, __},
 	Paused:       {__, wt, wt, wt, __, __, __, __, __, wt, wt, wt, wt, __, wt, __, wt, no, __, no, __, __},
 	RestorePause: {__, wt, wt, wt, __, __, __, __, __, wt, wt, wt, wt, __, wt, __, wt, __, __, no, __, __},
 	PauseWrite:   {__, wt, wt, wt, __, __, wt, __, __, wt, wt, wt, wt, __, wt, __, wt, no, __, no, __, __},
