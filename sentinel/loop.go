@@ -165,7 +165,8 @@ func (lp *loop) drainSockets() {
 }
 
 // drainReports handles the reports that are currently queued or blocked on the queue. It does not loop
-// until the queue is empty, which might never happen under load.
+// until the queue is empty, which might never happen under load. A full queue can take longer than a
+// failover lease lasts, so the peers' reports alternate with those of the data nodes.
 func (lp *loop) drainReports() {
 	defer lp.drainPeerReports()
 	for range len(lp.s.reports) + int(lp.s.reporting.Load()) {
@@ -174,6 +175,9 @@ func (lp *loop) drainReports() {
 			lp.handleReport(ev)
 		default:
 			return
+		}
+		if len(lp.s.peerReports) > 0 {
+			lp.handleReport(<-lp.s.peerReports)
 		}
 	}
 }

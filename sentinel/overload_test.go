@@ -2,9 +2,11 @@ package sentinel
 
 import (
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/vedette-ha/vedette/failover"
 	"github.com/vedette-ha/vedette/internal/client"
 )
 
@@ -16,6 +18,61 @@ func (x *testSentinel) stall(d time.Duration) {
 		time.Sleep(d)
 	}
 	<-stalled
+}
+
+// keepBacklog keeps so many reports in the queue that the event loop needs the time d to handle them. Its ticks
+// are slow too, as with many masters. It passes the state machine's events to observe.
+func (x *testSentinel) keepBacklog(d time.Duration, observe func(failover.Event)) {
+	const reports, tickTime = 100, 100 * time.Millisecond
+	filler := resolved{host: "filler", ip: "10.0.9.9"}
+	x.s.calls <- func(lp *loop) {
+		lp.trace = func(ev failover.Event) {
+			observe(ev)
+			switch ev := ev.(type) {
+			case failover.Tick:
+				time.Sleep(tickTime)
+			case failover.Resolved:
+				if ev.Host == filler.host {
+					time.Sleep(d / reports)
+					x.s.reports <- filler
+				}
+			}
+		}
+		for range reports {
+			x.s.reports <- filler
+		}
+	}
+}
+
+// Sentinels with many masters and too little CPU are always behind with the data nodes' reports. A failover leader
+// can promote a replica only if the renewal of its lease arrives before that lease has expired.
+func TestLeaseRenewalsOvertakeABacklogOfReports(t *testing.T) {
+	const lease = 500 * time.Millisecond
+	for _, backlog := range []time.Duration{600 * time.Millisecond, 750 * time.Millisecond, 900 * time.Millisecond} {
+		t.Run(backlog.String(), func(t *testing.T) {
+			withEnv(t, func(w *testEnv) {
+				var timely, expired atomic.Int32
+				count := func(ev failover.Event) {
+					switch r, ok := ev.(failover.Renewed); {
+					case !ok:
+					case r.At.Sub(r.Sent) < lease:
+						timely.Add(1)
+					default:
+						expired.Add(1)
+					}
+				}
+				for _, x := range w.sentinels {
+					x.keepBacklog(backlog, count)
+				}
+				time.Sleep(5 * time.Second)
+				w.set.nodes[0].kill()
+				w.await(15*time.Second, "switch", func() bool { return w.count("+switch-master m 10.0.1.1") == 3 })
+				if timely.Load() == 0 || expired.Load() > 0 {
+					t.Errorf("%d renewals arrived in time, and %d had expired", timely.Load(), expired.Load())
+				}
+			})
+		})
+	}
 }
 
 func TestInfoOfAStalledSentinelListsItsMasters(t *testing.T) {

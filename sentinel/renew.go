@@ -50,7 +50,7 @@ func (lp *loop) sendRenewals() {
 	r.next = nil
 	r.inFlight = lp.s.background(lp.ctx, func(ctx context.Context) {
 		reply, err := lp.s.renew(ctx, batch)
-		_ = lp.s.do(ctx, func(lp *loop) {
+		_ = lp.s.doForPeer(ctx, func(lp *loop) {
 			lp.renewals.inFlight = false
 			if err == nil { // without a reply, nothing is renewed
 				lp.renewed(batch, sent, reply)
@@ -113,7 +113,8 @@ func (s *Sentinel) handleRenewals(body []byte) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), renewTimeout)
 	defer cancel()
 	var reply []byte
-	if err := s.do(ctx, func(lp *loop) { reply = lp.grant(requests) }); err != nil {
+	err := s.doForPeer(ctx, func(lp *loop) { reply = lp.grant(requests) })
+	if err != nil {
 		return nil, err
 	}
 	return reply, s.quorum.Verify(ctx)

@@ -21,11 +21,17 @@ import (
 // directHello is a hello message that a peer published directly to this sentinel.
 type directHello struct{ hello parse.Hello }
 
+// peerCall is a closure in the queue of the peers' reports; see [Sentinel.doForPeer].
+type peerCall func(*loop)
+
 // handleReport converts a report from a link or peer into state machine events. Reports from closed
 // links are ignored.
 func (lp *loop) handleReport(ev any) {
 	now := time.Now()
 	switch ev := ev.(type) {
+	case peerCall:
+		lp.applyCommits() // read-your-writes, as for any closure
+		ev(lp)
 	case resolved:
 		lp.step(failover.Resolved{At: now, Host: ev.host, IP: ev.ip})
 	case link.Up:

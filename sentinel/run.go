@@ -236,6 +236,18 @@ func (s *Sentinel) do(ctx context.Context, f func(*loop)) error {
 	}
 }
 
+// doForPeer is [Sentinel.do] for an exchange between sentinels that must not wait behind the data nodes' reports.
+func (s *Sentinel) doForPeer(ctx context.Context, f func(*loop)) error {
+	done := make(chan struct{})
+	s.enqueuePeerReport(ctx, peerCall(func(lp *loop) { f(lp); close(done) }))
+	select {
+	case <-done:
+		return nil
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}
+
 // enqueueReport queues a report for the event loop, blocking while the queue is full.
 func (s *Sentinel) enqueueReport(ctx context.Context, ev any) {
 	s.reporting.Add(1)
