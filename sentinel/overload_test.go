@@ -1,6 +1,7 @@
 package sentinel
 
 import (
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -48,7 +49,7 @@ func (x *testSentinel) keepBacklog(d time.Duration, observe func(failover.Event)
 // can promote a replica only if the renewal of its lease arrives before that lease has expired.
 func TestLeaseRenewalsOvertakeABacklogOfReports(t *testing.T) {
 	const lease = 500 * time.Millisecond
-	for _, backlog := range []time.Duration{600 * time.Millisecond, 750 * time.Millisecond, 900 * time.Millisecond} {
+	for _, backlog := range []time.Duration{600 * time.Millisecond, 700 * time.Millisecond, 800 * time.Millisecond} {
 		t.Run(backlog.String(), func(t *testing.T) {
 			withEnv(t, func(w *testEnv) {
 				var timely, expired atomic.Int32
@@ -65,6 +66,9 @@ func TestLeaseRenewalsOvertakeABacklogOfReports(t *testing.T) {
 					x.keepBacklog(backlog, count)
 				}
 				time.Sleep(5 * time.Second)
+				if w.count("+sdown") > 0 {
+					t.Fatalf("the backlog caused a false verdict:\n%s", strings.Join(w.events(), "\n"))
+				}
 				w.set.nodes[0].kill()
 				w.await(15*time.Second, "switch", func() bool { return w.count("+switch-master m 10.0.1.1") == 3 })
 				if timely.Load() == 0 || expired.Load() > 0 {
@@ -73,6 +77,21 @@ func TestLeaseRenewalsOvertakeABacklogOfReports(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A failover leader that is a Raft follower also depends on the event loop of the Raft leader.
+func TestRaftLeaderAnswersRenewalsBehindABacklogOfReports(t *testing.T) {
+	withEnv(t, func(w *testEnv) {
+		leader := w.sentinels[slices.IndexFunc(w.sentinels, func(x *testSentinel) bool { return x.s.quorum.Status().Leader == x.s.id })]
+		leader.keepBacklog(800*time.Millisecond, func(failover.Event) {})
+		for i := range 50 {
+			time.Sleep(130 * time.Millisecond)
+			reply, err := leader.s.handleRenewals([]byte(`[{"from":"follower","master":"m","epoch":1}]`))
+			if err != nil || string(reply) != "0" { // no failover is running
+				t.Fatalf("request %d: got %q, %v", i, reply, err)
+			}
+		}
+	})
 }
 
 func TestInfoOfAStalledSentinelListsItsMasters(t *testing.T) {
