@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -127,10 +128,30 @@ func TestEqualDisksDoNotFill(t *testing.T) {
 	s.mustWrite(keys/2, keys/2/keysPerMB)
 }
 
+// compactAOF rewrites the AOF of p until its base file holds a dataset of the given size.
+func compactAOF(t *testing.T, p *harness.Process, size int) {
+	t.Helper()
+	c := harness.Dial(t, p)
+	harness.Eventually(t, func() error {
+		if c.Info("persistence", "aof_rewrite_in_progress") != "0" {
+			return fmt.Errorf("%s: a rewrite is running", p.Name)
+		}
+		base, err := strconv.Atoi(c.Info("persistence", "aof_base_size"))
+		if err == nil && base < size {
+			return fmt.Errorf("%s: the base file has %d bytes; BGREWRITEAOF: %s", p.Name, base, c.Do("BGREWRITEAOF").Text)
+		}
+		return err
+	})
+}
+
 func TestDisksThatOthersHaveFilled(t *testing.T) {
 	harness.Parallel(t)
 	s := startOnSmallDisks(t, [3]int{50, 50, 50})
 	s.mustWrite(0, 12)
+	// Otherwise a server may start a rewrite while its disk fills. That fails, and frees its file's space again.
+	for _, p := range s.Servers {
+		compactAOF(t, p, 12<<20)
+	}
 	for _, p := range slices.Backward(s.Servers) { // the master last, so that no failover can help
 		fillDisk(t, p)
 		harness.Eventually(t, func() error {
