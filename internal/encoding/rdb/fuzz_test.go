@@ -76,6 +76,7 @@ func FuzzParseDump(f *testing.F) {
 		}
 	}
 	f.Add(byte(rdb.TypeStreamListpacks3), []byte("\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00"))
+	f.Add(byte(rdb.TypeStreamIdempotent), []byte("\x00\x00\x02\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x80\x05\x00\x00\x00"))
 	f.Fuzz(func(t *testing.T, typ byte, body []byte) {
 		v, err := rdb.ParseDump(rdb.AppendDumpRaw(nil, rdb.Type(typ), body, 11))
 		if err != nil {

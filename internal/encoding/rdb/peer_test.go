@@ -84,8 +84,8 @@ func canonicalStream(s *rdb.Stream) string {
 		}
 	}
 	entries := entriesOf(s)
-	c.Nodes = nil
-	return fmt.Sprint(entries, c)
+	c.Nodes, c.Idempotence = nil, nil // a nested pointer would be printed as an address
+	return fmt.Sprint(entries, c, s.Idempotence)
 }
 
 // fill creates small and large keys of every type, in two databases.
