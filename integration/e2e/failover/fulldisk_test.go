@@ -98,10 +98,15 @@ func addSentinelOnSmallDisk(s *harness.Set) {
 	p.Launch()
 }
 
+// volumeOf returns a path to the file system that p has mounted in its own namespace.
+func volumeOf(p *harness.Process) string {
+	return filepath.Join(fmt.Sprintf("/proc/%d/root", p.PID()), p.Dir, "store")
+}
+
 // fillDisk fills the file system of p's Raft store. Calling free releases the space.
 func fillDisk(t *testing.T, p *harness.Process) (free func()) {
 	t.Helper()
-	path := filepath.Join(fmt.Sprintf("/proc/%d/root", p.PID()), p.Dir, "store", "filler")
+	path := filepath.Join(volumeOf(p), "filler")
 	f, err := os.Create(path)
 	if err != nil {
 		t.Fatal(err)

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/vedette-ha/vedette/integration/internal/harness"
@@ -128,7 +129,7 @@ func TestEqualDisksDoNotFill(t *testing.T) {
 	s.mustWrite(keys/2, keys/2/keysPerMB)
 }
 
-// compactAOF rewrites the AOF of p until its base file holds a dataset of the given size.
+// compactAOF rewrites the AOF of p until it holds one copy of a dataset of the given size.
 func compactAOF(t *testing.T, p *harness.Process, size int) {
 	t.Helper()
 	c := harness.Dial(t, p)
@@ -138,7 +139,17 @@ func compactAOF(t *testing.T, p *harness.Process, size int) {
 		}
 		base, err := strconv.Atoi(c.Info("persistence", "aof_base_size"))
 		if err == nil && base < size {
-			return fmt.Errorf("%s: the base file has %d bytes; BGREWRITEAOF: %s", p.Name, base, c.Do("BGREWRITEAOF").Text)
+			reply := c.Do("BGREWRITEAOF")
+			return fmt.Errorf("%s: the last rewrite left %d bytes; another one: %s", p.Name, base, reply.Text)
+		}
+		return err
+	})
+	// The old files are deleted in the background.
+	harness.Eventually(t, func() error {
+		var fs syscall.Statfs_t
+		err := syscall.Statfs(volumeOf(p), &fs)
+		if used := int(fs.Blocks-fs.Bfree) * int(fs.Bsize); used >= 2*size {
+			return fmt.Errorf("%s: %d bytes are in use", p.Name, used)
 		}
 		return err
 	})
