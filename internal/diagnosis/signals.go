@@ -16,7 +16,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/topology"
 )
 
-// This file turns every persistent signal into a finding. causes.go says when another one names its cause.
+// This file turns persistent signals into findings. causes.go says when another one names its cause.
 // No signal needs a rule here: explainSignal only improves the wording and the remedy of some.
 
 // checkReports adds the exits, and the signals that are not symptoms or shortages.
@@ -24,12 +24,35 @@ func (ck *checker) checkReports() {
 	ck.checkExits()
 	for _, r := range ck.f.AllReports() {
 		for _, s := range r.Signals {
-			if s.Class != info.SignalExempt && !isJudgedLast(&s) && (s.Persistent || s.Class == info.SignalError) {
+			counts := s.Class != info.SignalExempt && (s.Persistent || s.Class == info.SignalError)
+			if counts && !isJudgedLast(&s) && !ck.warnsOfLostProcess(&r, &s) {
 				s.Class = ck.f.ClassOf(&s)
 				ck.reportSignal(&r, &s).derive(ck.f, &r, &s)
 			}
 		}
 	}
+}
+
+// warnsOfLostProcess reports whether s only says that another process is unreachable, which is already reported. A
+// warning with any other error may name the reason, and an outage takes all warnings as its evidence.
+func (ck *checker) warnsOfLostProcess(r *topology.Report, s *info.Signal) bool {
+	if s.Class != info.SignalWarning || !isConnectionLoss(s.Text) {
+		return false
+	}
+	words := strings.FieldsFunc(s.Text, func(c rune) bool { return strings.ContainsRune(" ()>,", c) })
+	isNamed := func(addr string) bool {
+		return addr != "" && addr != r.Addr && slices.ContainsFunc(words, func(word string) bool { return strings.TrimRight(word, ":.") == addr })
+	}
+	isLost := faults(KindHostDown, KindRefused, KindUnresponsive, KindSentinelRefused, KindSentinelUnresponsive)
+	return slices.ContainsFunc(ck.found, func(f *Finding) bool {
+		return isLost(f) && f.Health == Degraded && (isNamed(f.About) || slices.ContainsFunc(f.covers, isNamed))
+	})
+}
+
+// isConnectionLoss reports whether text quotes an error that a stopped process or a dead host causes.
+func isConnectionLoss(text string) bool {
+	symptoms := []string{"timed out", "i/o timeout", "connection refused", "connection reset", "closed the connection", "no route to host"}
+	return slices.ContainsFunc(symptoms, func(symptom string) bool { return strings.Contains(text, symptom) })
 }
 
 // derive records that f stands for the signal s of r. Its topic is the same for all processes that have the same fault.

@@ -1,10 +1,16 @@
 package diagnosis
 
 import (
+	"io"
+	"slices"
 	"strings"
 	"testing"
+	"time"
+
+	"github.com/rs/zerolog"
 
 	"github.com/vedette-ha/vedette/internal/info"
+	signalrecorder "github.com/vedette-ha/vedette/internal/signals"
 	"github.com/vedette-ha/vedette/internal/topology"
 )
 
@@ -102,6 +108,72 @@ func TestHintDoesNotHideTheSameSignalOfAnotherProcess(t *testing.T) {
 		f.Reports = []topology.Report{hint, {Role: topology.RoleProxy, Addr: "10.0.9.2:6380", Signals: lasting}}
 		if first := Diagnose(f)[0]; first.Health != Degraded || first.About != "10.0.9.2:6380" {
 			t.Errorf("after %+v: %s", hint, first.Text)
+		}
+	}
+}
+
+// warningsAbout returns the signals of a process that keeps logging one warning about addr.
+func warningsAbout(addr, field, cause string) []info.Signal {
+	log := signalrecorder.NewLogger(zerolog.MultiLevelWriter(io.Discard))
+	log.Warn().Str(field, addr).Str("cause", strings.ReplaceAll(cause, "ADDR", addr)).Msg("Cannot use another process")
+	list := signalrecorder.Of(&log).Recent()
+	list[0].Persistent = true
+	return list
+}
+
+func TestWarningAboutALostProcessIsNoFinding(t *testing.T) {
+	const replica, sentinel = "10.0.0.3:6379", "10.0.0.3:26379"
+	stopReplica := func(fault string) func(*topology.Set) {
+		return func(f *topology.Set) { markDown(&f.Replicas[1], fault) }
+	}
+	stopSentinel := func(refused bool) func(*topology.Set) {
+		return func(f *topology.Set) { markSentinelDown(&f.Sentinels[2], refused) }
+	}
+	cases := map[string]struct {
+		edit func(*topology.Set)
+		lost []string
+	}{
+		"no fault":           {func(*topology.Set) {}, nil},
+		"a stopped replica":  {stopReplica("refused"), []string{replica}},
+		"a silent replica":   {stopReplica("silent"), []string{replica}},
+		"a stopped sentinel": {stopSentinel(true), []string{sentinel}},
+		"a silent sentinel":  {stopSentinel(false), []string{sentinel}},
+		"a lost host":        {func(f *topology.Set) { stopReplica("silent")(f); stopSentinel(false)(f) }, []string{replica, sentinel}},
+		"a broken link":      {func(f *topology.Set) { f.Replicas[1].LinkUp, f.Replicas[1].LinkDown = false, time.Minute }, nil},
+	}
+	reporters := []topology.Report{
+		{Role: topology.RoleSentinel, Addr: "10.0.0.1:26379"},
+		{Role: topology.RoleProxy, Addr: "10.0.9.1:6380", Local: true},
+		{Role: topology.RoleBackup, Addr: "/backups"},
+	}
+	warnings := []struct {
+		field, cause string
+		isNews       bool
+	}{
+		{"sentinel", "timed out waiting for a response", false},
+		{"sentinel", "it closed the connection", false},
+		{"server", "connection refused", false},
+		{"addr", "dial tcp ADDR: connect: no route to host", false},
+		{"addr", "read tcp 10.0.9.1:40000->ADDR: i/o timeout", false},
+		{"addr", "dial tcp ADDR: socket: too many open files", true},
+		{"server", "its certificate has expired", true},
+	}
+	for name, fault := range cases {
+		for _, r := range reporters {
+			for _, w := range warnings {
+				for _, addr := range []string{replica, sentinel, "10.0.0.2:6379", "1" + replica, replica + "0"} {
+					f := healthyFacts()
+					fault.edit(f)
+					r.Signals = warningsAbout(addr, w.field, w.cause)
+					f.Reports = []topology.Report{r}
+					found := Diagnose(f)
+					reported := slices.ContainsFunc(found, func(g Finding) bool { return g.Is(KindSignal) })
+					want := w.isNews || !slices.Contains(fault.lost, addr)
+					if reported != want || (fault.lost != nil && found[0].Health != Degraded) {
+						t.Errorf("%s, and the %s logs %q: reported is %t, and the set is %s", name, r.Role, r.Signals[0].Text, reported, found[0].Health)
+					}
+				}
+			}
 		}
 	}
 }
