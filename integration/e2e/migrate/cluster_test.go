@@ -300,6 +300,9 @@ func TestLongMigrateClusterTypes(t *testing.T) {
 	tier.Need(t, tier.Full)
 	harness.Parallel(t)
 	source, target := startCluster(t, 1), harness.StartSet(t)
+	for _, node := range source.nodes { // on a busy host, the large script would cause an automatic failover
+		source.must(node, "CONFIG", "SET", "cluster-node-timeout", "60000")
+	}
 	fill := func(prefix string, elements int) {
 		for _, tag := range tags() {
 			source.must(source.master(tag), "EVAL", `local k = KEYS[1]
