@@ -34,7 +34,7 @@ func (ck *checker) checkReports() {
 }
 
 // warnsOfLostProcess reports whether s only says that another process is unreachable, which is already reported. A
-// warning with any other error may name the reason, and an outage takes all warnings as its evidence.
+// warning with any other error may name the reason.
 func (ck *checker) warnsOfLostProcess(r *topology.Report, s *info.Signal) bool {
 	if s.Class != info.SignalWarning || !isConnectionLoss(s.Text) {
 		return false
