@@ -106,10 +106,13 @@ func (s smallSet) awaitWrites() {
 }
 
 func TestEqualDisksDoNotFill(t *testing.T) {
-	harness.Parallel(t)
 	size := 50
 	if tier.Includes(t, tier.Full) {
 		size = 200
+		// Writers wait at most ten seconds for a rewrite. Beside other tests, one of 80 MB can take longer.
+		harness.Alone(t)
+	} else {
+		harness.Parallel(t)
 	}
 	s := startOnSmallDisks(t, [3]int{size, size, size})
 	for range 4 {
