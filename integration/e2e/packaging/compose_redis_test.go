@@ -57,6 +57,5 @@ func (d *deployment) useLocalRedis() {
 	}
 	harness.Must(d.t, os.WriteFile(filepath.Join(dir, "Dockerfile"), []byte("FROM scratch\nCOPY root /\n"), 0o644))
 	harness.Must(d.t, os.WriteFile(filepath.Join(d.dir, ".env"), []byte("REDIS_IMAGE="+image+"\n"), 0o644))
-	d.t.Cleanup(func() { _ = exec.Command("docker", "rmi", "-f", image).Run() })
 	d.docker("build", "-t", image, dir)
 }

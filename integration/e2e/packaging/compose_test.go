@@ -3,7 +3,6 @@ package packaging
 import (
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"net"
 	"os"
 	"os/exec"
@@ -205,10 +204,9 @@ type deployment struct {
 // newDeployment builds the image. Everything it creates is removed when the test ends.
 func newDeployment(t *testing.T) *deployment {
 	t.Helper()
-	needDocker(t)
-	name := fmt.Sprintf("vedettetest%d", rand.Uint64())
+	name := newDockerName()
+	useDocker(t, name)
 	d := &deployment{t: t, image: name + ":latest", project: name, dir: t.TempDir(), program: composeProgram(t)}
-	t.Cleanup(func() { _ = exec.Command("docker", "rmi", "-f", d.image).Run() })
 	if out, err := exec.Command(harness.RepoPath("deploy/image.sh"), d.image).CombinedOutput(); err != nil {
 		t.Fatalf("image.sh: %v\n%s", err, out)
 	}
@@ -220,14 +218,6 @@ func newDeployment(t *testing.T) *deployment {
 		}
 	}
 	return d
-}
-
-func needDocker(t *testing.T) {
-	t.Helper()
-	harness.Need(t, "docker")
-	if exec.Command("docker", "version", "-f", "{{.Server.Version}}").Run() != nil {
-		skip.Missing(t, "a running Docker engine")
-	}
 }
 
 func composeProgram(t *testing.T) []string {
@@ -275,7 +265,7 @@ func (d *deployment) compose(args ...string) string {
 // bringUp starts all containers and waits until they are healthy.
 func (d *deployment) bringUp() {
 	d.t.Helper()
-	d.t.Cleanup(d.takeDown)
+	d.t.Cleanup(d.logIfFailed)
 	began := time.Now()
 	d.compose("up", "-d")
 	d.t.Logf("up after %v", time.Since(began))
@@ -296,16 +286,11 @@ func (d *deployment) bringUp() {
 	d.t.Logf("healthy %v later", time.Since(began))
 }
 
-// takeDown removes every container, volume and network of the project, also those
-// Compose does not know of.
-func (d *deployment) takeDown() {
+// logIfFailed adds the containers' logs to that of a failed test.
+func (d *deployment) logIfFailed() {
 	if d.t.Failed() {
 		logs, _ := d.run(slices.Concat(d.program, []string{"-p", d.project, "logs", "--no-color", "--tail", "60"})...)
 		d.t.Logf("container logs:\n%s", logs)
-	}
-	_, _ = d.run("docker", "rm", "-f", "-v", d.project+"_occupant")
-	if _, err := d.run(slices.Concat(d.program, []string{"-p", d.project, "down", "-v", "--remove-orphans", "-t", "1"})...); err != nil {
-		d.t.Errorf("take down: %v", err)
 	}
 }
 

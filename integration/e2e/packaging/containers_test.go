@@ -123,7 +123,6 @@ func TestLongDevCompose(t *testing.T) {
 	s.write("docker-compose.yml", s.localize(harness.CodeOf(t, "how-to/containers.md", "Compose", "yaml")[0]))
 	s.write("docker-compose.override.yml", "services: {tests: {volumes: ['"+strings.Join(pythonMounts(s), "', '")+"']}}\n")
 	s.write("Dockerfile", "FROM "+s.name+"\nENV PATH=/usr/bin\nHEALTHCHECK NONE\nENTRYPOINT []\n")
-	t.Cleanup(func() { s.sh(compose + " down -v --rmi local") })
 	s.sh(s.localize(harness.CodeOf(t, "how-to/containers.md", "Compose", "")[0], "docker compose", compose), "No order was lost")
 	s.sh(compose+" logs redis", "Killed the master data-1")
 }
@@ -174,7 +173,6 @@ func TestLongDevGitLabService(t *testing.T) {
 	script := slices.DeleteFunc(jobs["test"].Script, func(line string) bool { return strings.HasPrefix(line, "pip ") })
 	s.write("job.sh", strings.Join(script, "\n"))
 	s.sh("docker run -d --name $NAME --network $NAME " + service.Name + " " + strings.Join(service.Command, " "))
-	t.Cleanup(func() { _, _ = s.try("docker rm -f -v $NAME-job") })
 	s.sh("docker run -i --name $NAME-job --network container:$NAME --no-healthcheck -e PATH=/usr/bin --entrypoint /usr/bin/sh -v "+
 		strings.Join(pythonMounts(s), " -v ")+" $NAME -e < job.sh", "No order was lost")
 	s.sh("docker logs $NAME", "Killed the master data-1")
@@ -187,7 +185,6 @@ func TestLongContainerReachesLocalProxy(t *testing.T) {
 	harness.Parallel(t)
 	s := newSandbox(t)
 	s.sh("docker network create $NAME-bridge")
-	t.Cleanup(func() { s.sh("docker network rm $NAME-bridge") })
 	const gatewayOf = "docker network inspect -f '{{(index .IPAM.Config 0).Gateway}}' "
 	bridge := s.sh(gatewayOf + "$NAME-bridge")
 	set := harness.StartSet(t)

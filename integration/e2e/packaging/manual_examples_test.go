@@ -37,7 +37,6 @@ func TestLongComposeSecretExample(t *testing.T) {
 	compose := strings.Join(composeProgram(t), " ") + " -p $NAME"
 	s.write("docker-compose.yml", s.localize(harness.CodeOf(t, "how-to/passwords.md", "Secret files and environment variables", "yaml")[0]))
 	s.write("redis-password", "OLD\n")
-	t.Cleanup(func() { s.sh(compose + " down -v") })
 	s.sh("chmod 644 redis-password; " + compose + " up -d")
 
 	const client = "docker run --rm --network ${NAME}_default -e REDISCLI_AUTH $NAME cli -e -h redis incr visits"

@@ -2,7 +2,6 @@ package packaging
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"os/exec"
 	"runtime"
@@ -18,7 +17,7 @@ import (
 func TestLongPackages(t *testing.T) {
 	tier.Need(t, tier.CI)
 	harness.Parallel(t)
-	dir, image := t.TempDir(), fmt.Sprintf("vedettetest%d", rand.Uint64())
+	dir, image := t.TempDir(), newDockerName()
 	sh := func(script string) string {
 		t.Helper()
 		cmd := exec.Command("sh", "-ec", script)
@@ -41,9 +40,8 @@ func TestLongPackages(t *testing.T) {
 		t.Errorf("the chart's values lack %q", want)
 	}
 
-	needDocker(t)
+	useDocker(t, image)
 	loaded, built := image+":"+tag, image+":built"
-	t.Cleanup(func() { _ = exec.Command("docker", "rmi", "-f", loaded, built).Run() })
 	load := harness.CodeOf(t, "how-to/install.md", "Getting the binary", "sh")[0]
 	sh("cd first; " + strings.ReplaceAll(load, "amd64", runtime.GOARCH))
 	sh(`"$DEPLOY/image-context.sh" "$BINARY" context; docker build --no-cache -q -t ` + built + " context")

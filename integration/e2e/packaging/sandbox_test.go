@@ -2,7 +2,6 @@ package packaging
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -25,14 +24,13 @@ type sandbox struct {
 // newSandbox builds the Dockerfile's image around the binary under test. Everything is removed when the test ends.
 func newSandbox(t *testing.T) *sandbox {
 	t.Helper()
-	needDocker(t)
-	s := &sandbox{t: t, name: fmt.Sprintf("vedettetest%d", rand.Uint64()), dir: t.TempDir(), port: harness.FreePort(t), dashboard: harness.FreePort(t)}
+	s := &sandbox{t: t, name: newDockerName(), dir: t.TempDir(), port: harness.FreePort(t), dashboard: harness.FreePort(t)}
+	useDocker(t, s.name)
 	t.Cleanup(func() {
 		if t.Failed() {
 			logs, _ := s.try("docker logs $NAME; docker inspect -f '{{json .State}}' $NAME")
 			t.Log(logs)
 		}
-		_, _ = s.try("set +e; docker rm -f -v $NAME; docker volume rm $NAME; docker network rm $NAME; docker rmi -f $NAME")
 	})
 	s.sh(`"$DEPLOY/image-context.sh" "$BINARY" context; docker build -q -t $NAME context; rm -r context; docker network create $NAME`)
 	return s
