@@ -2,6 +2,7 @@ package packaging
 
 import (
 	"bufio"
+	"context"
 	"fmt"
 	"io"
 	"os"
@@ -36,7 +37,11 @@ func TestLongDockerObjectsAreRemoved(t *testing.T) {
 		"is killed":      func(pid int, _ io.Closer) error { return syscall.Kill(-pid, syscall.SIGKILL) },
 	} {
 		t.Run(how, func(t *testing.T) {
-			cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestLongDockerObjectsAreRemoved$", "-binary="+harness.Vedette)
+			ctx, cancel := context.WithTimeout(t.Context(), 3*harness.WaitTimeout)
+			defer cancel()
+			// If a shell has started this test in the background, its children would ignore SIGINT.
+			cmd := exec.CommandContext(ctx, "env", "--default-signal=INT",
+				os.Args[0], "-test.run=^TestLongDockerObjectsAreRemoved$", "-binary="+harness.Vedette)
 			cmd.Env = append(os.Environ(), holdVariable+"=1", tier.Variable+"="+tier.CI.String(), "TMPDIR="+t.TempDir())
 			cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 			input, err := cmd.StdinPipe()
@@ -54,6 +59,7 @@ func TestLongDockerObjectsAreRemoved(t *testing.T) {
 
 			harness.Must(t, end(cmd.Process.Pid, input))
 			_ = cmd.Wait()
+			harness.Must(t, ctx.Err())
 			harness.Eventually(t, func() error {
 				left := dockerObjects(other, strings.TrimSpace(name))
 				if left != "" {
