@@ -86,6 +86,8 @@ func runYear(t *testing.T, seed uint64, megabytes int, steps []string) {
 	old := harness.BuildRelease(t, harness.LatestRelease)
 	harness.Alone(t)
 	y := &year{team: newTeam(t, yearMachines()...), rng: rand.New(rand.NewPCG(seed, 0))}
+	// A change of version restarts up to twenty processes, one at a time. applyCommand limits each of its waits.
+	y.ScriptTimeout = 10 * harness.WaitTimeout
 	y.Run("ln -s "+old+" vedette-0.3.0", "ln -s bin/vedette vedette-0.4.0")
 	y.apply(revision{hosts: yearMachines()[:3], version: "0.4.0", shards: 2})
 	pages, events := manualSets()

@@ -30,6 +30,8 @@ type Fleet struct {
 	HostMemory int64
 	// MayCrash allows processes on the hosts to crash. Otherwise a crash report in a journal fails the test.
 	MayCrash bool
+	// ScriptTimeout is how long a script may run before it counts as hung, and is killed.
+	ScriptTimeout time.Duration
 
 	test        *testing.T // T outside the steps
 	image       string
@@ -47,7 +49,10 @@ func New(t *testing.T) *Fleet {
 	harness.Must(t, err)
 	dir, err := os.MkdirTemp("/var/tmp", "fleet") // a host empties /tmp when it boots
 	harness.Must(t, err)
-	f := &Fleet{T: t, test: t, Dir: dir, Share: dir + "/share", image: image, hosts: map[string]*host{}}
+	f := &Fleet{
+		T: t, Dir: dir, Share: dir + "/share", ScriptTimeout: 3 * harness.WaitTimeout,
+		test: t, image: image, hosts: map[string]*host{},
+	}
 	f.startWorkstation()
 	f.writeSize()
 	f.UseBinary(harness.Vedette)
@@ -167,7 +172,7 @@ func (f *Fleet) Try(script string) (string, error) {
 	f.T.Helper()
 	cmd := f.Command(script)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	out, err := harness.Output(f.T, cmd, 3*harness.WaitTimeout)
+	out, err := harness.Output(f.T, cmd, f.ScriptTimeout)
 	if err != nil {
 		_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) // what a shell that timed out has left behind
 	}
