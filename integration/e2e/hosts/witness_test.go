@@ -70,8 +70,11 @@ func TestWitnessProcedures(t *testing.T) {
 	f.Run(hosts.InstallApplication)
 	w := startWriter(f)
 	f.Run("vedette init --update | grep 'already up to date'", "vedette init --renew", install("1 2 3"), "ssh 10.0.0.3 vedette status",
-		"ssh 10.0.0.3 vedette check --live /var/lib/vedette-sentinel/sentinel.conf | grep '^0 errors'",
-		"vedette drill run switchover --yes")
+		"ssh 10.0.0.3 vedette check --live /var/lib/vedette-sentinel/sentinel.conf | grep '^0 errors'")
+	// All hosts share this machine's disk. With the default patience, one slow fsync takes the only replica out of the
+	// in-sync set, and the sentinels then rightly refuse the switchover.
+	const setPatience = "vedette cli -e -h 10.0.0.3 -p 26379 sentinel set mymaster ack-patience-milliseconds "
+	f.Run(setPatience+"5000", "vedette drill run switchover --yes", setPatience+"500")
 	f.Run(harness.CodeOf(t, "how-to/witness.md", "Rolling restart", "")...)
 	w.awaitProgress()
 	f.Run(harness.CodeOf(t, "how-to/witness.md", "Requiring two copies", "")...)
