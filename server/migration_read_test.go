@@ -3,6 +3,7 @@ package server
 import (
 	"bytes"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/netpoll"
@@ -12,11 +13,13 @@ import (
 // endlessConn simulates a migration source that always has more data.
 type endlessConn struct {
 	discardConn
-	reads int
+	chunkTime time.Duration // in virtual time, executing a chunk would otherwise take none
+	reads     int
 }
 
 func (e *endlessConn) Read(p []byte) (int, error) {
 	e.reads++
+	time.Sleep(e.chunkTime)
 	command := request("SET", "key", "value")
 	return copy(p, bytes.Repeat(command, len(p)/len(command))), nil
 }
@@ -24,20 +27,25 @@ func (e *endlessConn) Read(p []byte) (int, error) {
 // A migration target reads more chunks per event-loop iteration when iterations are slow. With one
 // chunk each, migration would crawl on a busy host.
 func TestMigrationScalesWithIterationTime(t *testing.T) {
-	c, source := newDirectSession(t), &endlessConn{}
-	c.conn, c.cluster.Receives = source, &node.Arrival{}
-	maxReads := func(last time.Duration) (reads int) { // best of 30, in case of preemption
-		for range 30 {
-			before := source.reads
-			c.srv.startIteration()
-			c.srv.lastIteration = last
-			c.srv.handle(&netpoll.Event{Owner: c, Readable: true})
-			reads = max(reads, source.reads-before)
+	synctest.Test(t, func(t *testing.T) {
+		c, source := newDirectSession(t), &endlessConn{chunkTime: 500 * time.Microsecond}
+		c.conn, c.cluster.Receives = source, &node.Arrival{}
+		cases := []struct {
+			lastIteration time.Duration
+			wantReads     int
+		}{
+			{lastIteration: 0, wantReads: 1},
+			{lastIteration: 20 * time.Millisecond, wantReads: 4},
+			{lastIteration: time.Second, wantReads: 10}, // the longest time slice
 		}
-		return reads
-	}
-	short, long := maxReads(0), maxReads(time.Second)
-	if long < 2*short || short == 0 {
-		t.Errorf("%d chunks read after a slow iteration, %d after a fast one", long, short)
-	}
+		for _, test := range cases {
+			source.reads = 0
+			c.srv.startIteration()
+			c.srv.lastIteration = test.lastIteration
+			c.srv.handle(&netpoll.Event{Owner: c, Readable: true})
+			if source.reads != test.wantReads {
+				t.Errorf("read %d chunks after an iteration of %v, want %d", source.reads, test.lastIteration, test.wantReads)
+			}
+		}
+	})
 }
