@@ -51,7 +51,7 @@ test-sim:
 	@$(RUNNER) -stages simulator
 
 test-long: ## run every feature's main path and a slice of the full tier, as CI does, as root; resumes: SUBJECT= AGAIN=1
-	@$(RUNNER) -tier ci $(if $(SUBJECT),,-slice 3m) $(RESUME)
+	@$(RUNNER) -tier ci $(if $(SUBJECT),,-slice 3m -slice-deadline $(or $(SLICE_DEADLINE),0)) $(RESUME)
 
 test-all: ## run every test (hours), as root; resumes: SUBJECT=regexp SINCE=commit AGAIN=1
 	@$(RUNNER) -tier full $(RESUME)

@@ -98,22 +98,26 @@ func (x *executor) runAll(ctx context.Context, all []work, t tier.Tier) {
 }
 
 // runSlice gives each stage a limited time, so that the duration of CI does not depend on what a commit chooses.
-// A test that takes longer has no result, unless a subtest has already failed.
-func (x *executor) runSlice(ctx context.Context, slice []work, limit time.Duration) {
+// A test that takes longer, or outlasts the deadline, has no result, unless a subtest has already failed.
+func (x *executor) runSlice(ctx context.Context, slice []work, limit time.Duration, deadline time.Time) {
 	for _, w := range slice {
 		if len(w.jobs) == 0 || ctx.Err() != nil {
 			continue
 		}
 		w.stage.name += " (slice)"
 		began := time.Now()
-		limited, cancel := context.WithTimeout(ctx, limit)
+		end, bound := began.Add(limit), fmt.Sprint("within ", limit)
+		if !deadline.IsZero() && deadline.Before(end) {
+			end, bound = deadline, "before the deadline"
+		}
+		limited, cancel := context.WithDeadline(ctx, end)
 		x.runStage(limited, w, tier.Full)
 		cancel()
 		for _, j := range w.jobs {
 			if r, found := x.resultSince(j, began); found {
 				x.printf("  %s: %s\n", r.Outcome, j)
 			} else {
-				x.printf("  no result within %v: %s\n", limit, j)
+				x.printf("  no result %s: %s\n", bound, j)
 			}
 		}
 	}

@@ -174,6 +174,25 @@ func TestSlice(t *testing.T) {
 	}
 }
 
+// The deadline ends only the slice. The tier's own tests run however late it is.
+func TestSliceDeadline(t *testing.T) {
+	enterModule(t, map[string]string{"p": `
+		func TestQuick(t *testing.T) {}
+		func TestFull(t *testing.T) {
+			if os.Getenv("VEDETTE_TEST_TIER") != "full" { t.Skip("omitted (higher tier): full") }
+			t.Fail()
+		}`})
+	commitAll(t)
+	out, _, err := runModule(t, options{tier: tier.CI, slice: hang.Timeout, sliceDeadline: time.Now()})
+	if err != nil || !strings.Contains(out, "1 passed, 0 failed") || !strings.Contains(out, "no result before the deadline: p TestFull") {
+		t.Errorf("after the deadline: %v:\n%s", err, out)
+	}
+	out, _, err = runModule(t, options{tier: tier.CI, slice: hang.Timeout, sliceDeadline: time.Now().Add(time.Hour)})
+	if err == nil || !strings.Contains(out, "failed: p TestFull") {
+		t.Errorf("before the deadline: %v:\n%s", err, out)
+	}
+}
+
 // The slice may choose a test that has just failed. That is no retry.
 func TestSliceDoesNotHideFailure(t *testing.T) {
 	enterModule(t, map[string]string{"p": `

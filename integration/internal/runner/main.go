@@ -29,9 +29,11 @@ type options struct {
 	resume  bool
 	since   string
 	slice   time.Duration // for each stage; 0 runs no slice
-	strict  bool
-	report  bool
-	results string
+	// sliceDeadline ends the slice, but no stage of the tier itself. The zero time sets no limit.
+	sliceDeadline time.Time
+	strict        bool
+	report        bool
+	results       string
 }
 
 func main() {
@@ -55,6 +57,7 @@ func parseFlags(args []string) (o options, err error) {
 	flags.BoolVar(&o.resume, "resume", false, "omit the tests that have passed on the current source")
 	flags.StringVar(&o.since, "since", "", "with -resume, also omit those that have passed at this commit or a later one")
 	flags.DurationVar(&o.slice, "slice", 0, "afterward, run a part of the full tier that the commit chooses, for at most this time per stage")
+	deadline := flags.Int64("slice-deadline", 0, "end the slice at this Unix time, in seconds")
 	flags.BoolVar(&o.strict, "strict", false, "fail if a dependency that can be installed is missing")
 	flags.BoolVar(&o.report, "report", false, "run nothing, and print the recorded results")
 	flags.StringVar(&o.results, "results", "bin/test-results", "directory of the results and logs")
@@ -63,6 +66,9 @@ func parseFlags(args []string) (o options, err error) {
 	}
 	if flags.NArg() > 0 {
 		return o, fmt.Errorf("unexpected argument %q", flags.Arg(0))
+	}
+	if *deadline != 0 {
+		o.sliceDeadline = time.Unix(*deadline, 0)
 	}
 	if *stages != "" {
 		o.stages = strings.Split(*stages, ",")
@@ -121,7 +127,7 @@ func run(ctx context.Context, o options, stages []stage, out io.Writer) error {
 		if err != nil {
 			return err
 		}
-		x.runSlice(ctx, sliceOf(pendingWork(full, ledger.history(), trusted, tier.Full), current), o.slice)
+		x.runSlice(ctx, sliceOf(pendingWork(full, ledger.history(), trusted, tier.Full), current), o.slice, o.sliceDeadline)
 	}
 	return x.conclude(ctx, selected, trusted)
 }
