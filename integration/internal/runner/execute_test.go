@@ -166,30 +166,26 @@ func TestSlice(t *testing.T) {
 			t.Fail()
 		}`})
 	commitAll(t)
-	if out, _, err := runModule(t, options{tier: tier.CI, slice: time.Nanosecond}); err != nil || !strings.Contains(out, "no result within 1ns: p TestFull") {
-		t.Errorf("without time: %v:\n%s", err, out)
+	cases := []struct {
+		name      string
+		limit     time.Duration
+		deadline  time.Time
+		want      string
+		wantError bool
+	}{
+		{name: "without time", limit: time.Nanosecond, want: "no result within 1ns: p TestFull"},
+		{name: "with time", limit: hang.Timeout, want: "failed: p TestFull", wantError: true},
+		{name: "after the deadline", limit: hang.Timeout, deadline: time.Now(), want: "no result before the deadline: p TestFull"},
+		{name: "before the deadline", limit: hang.Timeout, deadline: time.Now().Add(time.Hour), want: "failed: p TestFull", wantError: true},
 	}
-	if out, _, err := runModule(t, options{tier: tier.CI, slice: hang.Timeout}); err == nil || !strings.Contains(out, "failed: p TestFull") {
-		t.Errorf("with time: %v:\n%s", err, out)
-	}
-}
-
-// The deadline ends only the slice. The tier's own tests run however late it is.
-func TestSliceDeadline(t *testing.T) {
-	enterModule(t, map[string]string{"p": `
-		func TestQuick(t *testing.T) {}
-		func TestFull(t *testing.T) {
-			if os.Getenv("VEDETTE_TEST_TIER") != "full" { t.Skip("omitted (higher tier): full") }
-			t.Fail()
-		}`})
-	commitAll(t)
-	out, _, err := runModule(t, options{tier: tier.CI, slice: hang.Timeout, sliceDeadline: time.Now()})
-	if err != nil || !strings.Contains(out, "1 passed, 0 failed") || !strings.Contains(out, "no result before the deadline: p TestFull") {
-		t.Errorf("after the deadline: %v:\n%s", err, out)
-	}
-	out, _, err = runModule(t, options{tier: tier.CI, slice: hang.Timeout, sliceDeadline: time.Now().Add(time.Hour)})
-	if err == nil || !strings.Contains(out, "failed: p TestFull") {
-		t.Errorf("before the deadline: %v:\n%s", err, out)
+	for _, c := range cases {
+		out, _, err := runModule(t, options{tier: tier.CI, slice: c.limit, sliceDeadline: c.deadline})
+		if (err != nil) != c.wantError || !strings.Contains(out, c.want) {
+			t.Errorf("%s: %v:\n%s", c.name, err, out)
+		}
+		if !c.wantError && !strings.Contains(out, "1 passed, 0 failed") {
+			t.Errorf("%s: the tier's own test has not passed:\n%s", c.name, out)
+		}
 	}
 }
 
