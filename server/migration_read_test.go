@@ -13,7 +13,7 @@ import (
 // endlessConn simulates a migration source that always has more data.
 type endlessConn struct {
 	discardConn
-	chunkTime time.Duration // in virtual time, executing a chunk would otherwise take none
+	chunkTime time.Duration // the virtual time that each chunk takes
 	reads     int
 }
 
